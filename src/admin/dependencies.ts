@@ -49,7 +49,10 @@ export type AdminDependencies = {
   readonly groupConfigs?: Pick<ConfigResources, 'describe'>;
   readonly behaviour: Behaviour;
   readonly drainExpiryMs: number;
-  readonly history: Pick<HistoryRecorder, 'subscribe' | 'recentPauses' | 'failures'>;
+  readonly history: Pick<
+    HistoryRecorder,
+    'subscribe' | 'recentPauses' | 'unrecordedPauses' | 'failures'
+  >;
   readonly journal: JournalReader;
   readonly topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;

@@ -20,7 +20,7 @@ export type PastAssignment = {
   readonly members: readonly (MemberIdentity & Readonly<Record<Role, readonly string[]>>)[];
 };
 
-type Holder = { readonly identity: MemberIdentity } & Readonly<Record<Role, Set<string>>>;
+export type Holder = { readonly identity: MemberIdentity } & Readonly<Record<Role, Set<string>>>;
 
 const naturalOrder = new Intl.Collator('en', { numeric: true }).compare;
 
@@ -90,7 +90,7 @@ export function* rewind(
  * Returns the latest unbroken run of entries that have an `events` field, excluding the entries of
  * an earlier group with the same id.
  */
-function undoableEntries(entries: readonly JournalEntry[]): readonly JournalEntry[] {
+export function undoableEntries(entries: readonly JournalEntry[]): readonly JournalEntry[] {
   const created = entries.findLastIndex(({ events }) =>
     events?.some((event) => event.type === 'stateChanged' && event.from === null),
   );
@@ -109,7 +109,7 @@ function isStepOf({ assignmentEpoch, events = [] }: JournalEntry, epoch: number)
   );
 }
 
-function* liveHolders(group: Group | undefined): Generator<void, Map<string, Holder>> {
+export function* liveHolders(group: Group | undefined): Generator<void, Map<string, Holder>> {
   const holders = new Map<string, Holder>();
   if (group === undefined) return holders;
   const names = memberNames(group);

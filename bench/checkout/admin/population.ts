@@ -66,7 +66,7 @@ export async function populate(
   return population;
 }
 
-async function createLargeGroup(address: HostPort, origin: string): Promise<Population> {
+export async function createLargeGroup(address: HostPort, origin: string): Promise<Population> {
   const subtopologies = range(SUBTOPOLOGIES).map((index) => ({
     subtopologyId: String(index),
     sourceTopics: [`in-${index}`],

@@ -105,6 +105,7 @@ export function requestsByRoute({
     ),
     '/api/lag': view('lag', 'limit=100000'),
     '/api/task-history': view('task-history', 'task=0_1'),
+    '/api/timeline': view('timeline', 'from=0'),
     '/api/assignment': view('assignment', `epoch=${oldest.assignmentEpoch}`),
     '/api/machine-events': view(
       'machine-events',

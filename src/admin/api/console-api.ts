@@ -42,6 +42,7 @@ import { LAG_QUERY, lagView, troubledTasks } from './views/lag.ts';
 import { MACHINE_EVENTS_QUERY } from './views/machine-events.ts';
 import { machinesView } from './views/machines.ts';
 import { tasksView } from './views/tasks.ts';
+import { TIMELINE_QUERY } from './views/timeline.ts';
 import { topologyView } from './views/topology.ts';
 import { Simulator, WHAT_IF_BODY } from './what-if/simulator.ts';
 
@@ -230,6 +231,12 @@ export class ConsoleApi {
         name: 'rebalances',
         description: 'rebalance timeline and retained epochs of a group',
         build: (id) => this.#history.rebalances(id),
+      }),
+      this.#groupRoute({
+        name: 'timeline',
+        description: 'owners, warm-ups and pauses of each task during a period',
+        query: TIMELINE_QUERY,
+        build: (id, query) => this.#history.timeline(id, query),
       }),
       this.#groupRoute({
         name: 'assignment',

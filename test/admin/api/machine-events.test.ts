@@ -18,24 +18,22 @@ import { RecordedGroup, twoMembers } from '../../history/recorded-group.ts';
 import { startGroup } from '../../support/actors/threaded-group.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';
 import { SimulatedMember } from '../../support/machines/simulated-member.ts';
+import { dependenciesOf } from './api-fixture.ts';
 
 const ID = (n: number) => `id${n}`.padEnd(22, 'x');
 const NO_FILTER = { event: undefined, member: undefined, rebalance: undefined, machine: undefined };
 
 function inspect(
-  { harness, recorder, entries: recorded }: RecordedGroup,
+  group: RecordedGroup,
   query: Partial<MachineEventsQuery> = {},
-  { entries = recorded, pruned }: { entries?: readonly JournalEntry[]; pruned?: Pruned } = {},
+  { entries = group.entries, pruned }: { entries?: readonly JournalEntry[]; pruned?: Pruned } = {},
 ) {
   const journal = {
     read: async () => entries.map((entry, sequence) => ({ ...entry, sequence })),
     pruned: async () => pruned,
   };
   const slicer = new TimeSlicer({ monotonicMs: () => 0, soon: (run) => void setImmediate(run) });
-  const views = new HistoryViews(
-    { journal, coordinator: harness.router, clock: harness.clock, history: recorder },
-    slicer,
-  );
+  const views = new HistoryViews({ ...dependenciesOf(group), journal }, slicer);
   return views.machineEvents('g', { ...NO_FILTER, ...query }).finally(() => views.close());
 }
 

@@ -44,3 +44,18 @@ export function* membersWithAbsence(
   });
   return { ...response, members };
 }
+
+/** Returns the time since the last heartbeat of each absent member, by member id. */
+export function* absentMembers(
+  view: GroupView,
+  dependencies: Dependencies,
+): Work<Map<string, number>> {
+  const { groupId } = view.group;
+  const { timers } = shardFor(groupId, dependencies.shards);
+  const { members } = yield* membersWithAbsence(view, dependencies);
+  return new Map(
+    members
+      .filter(({ absence }) => absence !== undefined)
+      .map(({ memberId }) => [memberId, timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0]),
+  );
+}

@@ -134,6 +134,10 @@ export class GroupViews {
       settings.group(groupId),
       this.#activity.get(groupId)?.events,
       this.#dependencies.lag.total(groupId)?.measuredAtMs,
+      // A pause can grow or end without any change of the group.
+      JSON.stringify(
+        this.#dependencies.history.recentPauses(groupId, this.#dependencies.clock.nowMs()),
+      ),
       headline,
       ...findings.flatMap(({ severity, text }) => [severity, text]),
     ];

@@ -3,10 +3,12 @@ import { classicTimeline } from '../../../history/classic/timeline.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { narrowToTask, taskHistory } from '../../../history/task-history.ts';
 import { findTaskMoves } from '../../../history/task-moves.ts';
+import type { Timeline } from '../../../history/timeline/types.ts';
 import { mapInSteps, type TimeSlicer } from '../../../lib/time-slicer.ts';
 import type { SequencedEntry } from '../../../store/journal/journal-reader.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
+import { requireGroup } from '../../route.ts';
 import { RecentCache } from '../recent-cache.ts';
 import type {
   AssignmentResponse,
@@ -15,8 +17,10 @@ import type {
   RebalancesResponse,
   TaskHistoryResponse,
 } from '../types.ts';
+import { absentMembers } from './absence.ts';
 import { type MachineEventsQuery, machineEventsView } from './machine-events.ts';
 import { withPauseLabels } from './pause-labels.ts';
+import { type TimelineQuery, timelineView } from './timeline.ts';
 
 const ENTRIES_MAX = 10_000;
 const CACHED_GROUPS_MAX = 8;
@@ -24,7 +28,7 @@ const CACHE_IDLE_MS = 60_000;
 
 type Dependencies = Pick<
   AdminDependencies,
-  'journal' | 'coordinator' | 'classic' | 'clock' | 'history'
+  'journal' | 'coordinator' | 'classic' | 'clock' | 'history' | 'shards' | 'settings' | 'outage'
 >;
 
 /** Builds views from a group's latest journal entries. A refresh reads only the new entries. */
@@ -100,23 +104,44 @@ export class HistoryViews {
   }
 
   async machineEvents(groupId: string, query: MachineEventsQuery): Promise<MachineEventsResponse> {
-    const { coordinator, journal, clock } = this.#dependencies;
+    const { coordinator, clock } = this.#dependencies;
     // The group is read first, because undoing an entry that it has yet to reflect changes nothing.
     const group = coordinator.view(groupId)?.group;
     const all = this.#requireKnown(groupId, await this.#read(groupId));
     const entries = all.filter(({ protocol }) => protocol !== 'classic');
-    const gapsMs = [
-      (await journal.pruned(groupId))?.latestAtMs,
-      all.length >= ENTRIES_MAX ? all[0]?.atMs : undefined,
-    ].filter((atMs) => atMs !== undefined);
-    const incompleteUntilMs = gapsMs.length === 0 ? null : Math.max(...gapsMs);
+    const incompleteUntilMs = await this.#incompleteUntilMs(groupId, all);
     return this.#slicer.run(
       machineEventsView({ group, entries, incompleteUntilMs, nowMs: clock.nowMs() }, query),
     );
   }
 
+  async timeline(groupId: string, query: TimelineQuery): Promise<Timeline> {
+    const { history, clock } = this.#dependencies;
+    // The pauses are read first, so that one which ends meanwhile is in either source or in both.
+    const unrecorded = history.unrecordedPauses(groupId, clock.nowMs());
+    const entries = await this.#read(groupId);
+    const view = requireGroup(groupId, this.#dependencies);
+    const nowMs = clock.nowMs();
+    const silentMs = await this.#slicer.run(absentMembers(view, this.#dependencies));
+    const incompleteUntilMs = await this.#incompleteUntilMs(groupId, entries);
+    const source = { group: view.group, entries, incompleteUntilMs, unrecorded, silentMs, nowMs };
+    return this.#slicer.run(timelineView(source, query));
+  }
+
   close(): void {
     this.#cancelExpiry?.();
+  }
+
+  /** Returns the time up to which entries may be missing, or null if none is. */
+  async #incompleteUntilMs(
+    groupId: string,
+    entries: readonly SequencedEntry[],
+  ): Promise<number | null> {
+    const gapsMs = [
+      (await this.#dependencies.journal.pruned(groupId))?.latestAtMs,
+      entries.length >= ENTRIES_MAX ? entries[0]?.atMs : undefined,
+    ].filter((atMs) => atMs !== undefined);
+    return gapsMs.length === 0 ? null : Math.max(...gapsMs);
   }
 
   #read(groupId: string): Promise<readonly SequencedEntry[]> {

@@ -1,0 +1,140 @@
+/** Reads what all rows of a timeline share from a group's journal: its pauses, marks and names. */
+
+import type { JournalEntry } from '../../../actors/ports.ts';
+import type { MemberIdentity, MemberRef, TaskPause } from '../../../machines/explain/events.ts';
+import type { Group } from '../../../machines/model/group.ts';
+import { joinText } from '../../../machines/model/member-steps.ts';
+import type { Work } from '../../lib/time-slicer.ts';
+import { type Holder, liveHolders, undoableEntries } from '../assignment-at.ts';
+import { entryLines } from '../entry-text.ts';
+import { ProcessNames } from '../process-names.ts';
+import type { Period, TimelineMark } from './types.ts';
+
+export type TimelineSource = {
+  readonly group: Group;
+  /** The latest entries, oldest first. */
+  readonly entries: readonly JournalEntry[];
+  /** Entries up to this time may be missing. */
+  readonly incompleteUntilMs: number | null;
+  /** The pauses whose final list the entries may lack. */
+  readonly unrecorded: readonly TaskPause[];
+  /** The silence of each member that keeps its tasks but may no longer run, by member id. */
+  readonly silentMs: ReadonlyMap<string, number>;
+  readonly nowMs: number;
+};
+
+export type Survey = TimelineSource & {
+  /** The start of the time that `entries` cover. */
+  readonly sinceMs: number;
+  /** The periods whose entries were lost, as in a crash of Headgate. */
+  readonly holes: readonly Period[];
+  readonly holders: readonly Holder[];
+  /** The measured pauses, by task and start. */
+  readonly pauses: ReadonlyMap<string, ReadonlyMap<number, TaskPause>>;
+  readonly marks: readonly TimelineMark[];
+  /** The entries of leave requests, by member id and time, with a space between them. */
+  readonly leaves: ReadonlyMap<string, JournalEntry>;
+  processOf(member: MemberRef): string;
+};
+
+type MemberMark = TimelineMark & { readonly memberId: string | null };
+
+/** The threads of a process that join or leave within this time share a mark. */
+const SAME_MARK_MS = 10_000;
+
+export function* surveyJournal(source: TimelineSource): Work<Survey> {
+  const { group, incompleteUntilMs, nowMs } = source;
+  const retained = source.entries.filter(({ atMs }) => atMs >= (incompleteUntilMs ?? 0));
+  const entries = undoableEntries(
+    retained.slice(retained.findLastIndex(({ protocol }) => protocol === 'classic') + 1),
+  );
+  const firstMs = entries[0]?.atMs ?? nowMs;
+  const holders = [...(yield* liveHolders(group)).values()];
+  const identities = new Map<string, MemberIdentity>(
+    holders.map(({ identity }) => [identity.memberId, identity]),
+  );
+  const pauses = new Map<string, Map<number, TaskPause>>();
+  const addPause = (pause: TaskPause): void => {
+    const byStart = pauses.get(pause.task) ?? new Map<number, TaskPause>();
+    const known = byStart.get(pause.startMs);
+    if (known === undefined || known.isOpen)
+      pauses.set(pause.task, byStart.set(pause.startMs, pause));
+  };
+  const holes: Period[] = [];
+  const leaves = new Map<string, JournalEntry>();
+  const marks: MemberMark[] = [];
+  for (const [index, entry] of entries.entries()) {
+    let formerEpoch = entry.groupEpoch;
+    for (const event of entry.events ?? []) {
+      if (event.type === 'epochBumped') formerEpoch--;
+      if (event.type === 'memberRemoved') identities.set(event.member.memberId, event.member);
+      // An open pause was lost from sight, unless a later entry or the tracker replaces it.
+      for (const pause of 'longestPauses' in event ? (event.longestPauses ?? []) : [])
+        addPause(pause.isOpen ? { ...pause, gap: 'unobserved' } : pause);
+    }
+    const previous = entries[index - 1] ?? entry;
+    if (formerEpoch > previous.groupEpoch)
+      holes.push({ startMs: previous.atMs, endMs: entry.atMs });
+    if (entry.cause === 'leave') leaves.set(`${entry.memberId} ${entry.atMs}`, entry);
+    for (const mark of marksOf(entry)) marks.push(mark);
+    yield;
+  }
+  for (const pause of source.unrecorded) yield addPause(pause);
+  const names = new ProcessNames();
+  for (const member of identities.values())
+    yield names.count(member.processId, member, member.name.replace(/#[\w-]{6}$/, ''), 1);
+  const latestMarks = new Map<string, MemberMark>();
+  const isFirstOfProcess = (mark: MemberMark): boolean => {
+    const processId = identities.get(mark.memberId ?? '')?.processId;
+    if (processId === undefined) return true;
+    const latest = latestMarks.get(processId);
+    latestMarks.set(processId, mark);
+    return latest?.kind !== mark.kind || mark.atMs - latest.atMs > SAME_MARK_MS;
+  };
+  return {
+    ...source,
+    entries,
+    sinceMs: entries.length === retained.length ? (incompleteUntilMs ?? firstMs) : firstMs,
+    holes,
+    holders,
+    leaves,
+    pauses,
+    marks: marks.filter(isFirstOfProcess).map(({ atMs, kind, text }) => ({ atMs, kind, text })),
+    processOf({ memberId, name }) {
+      const member = identities.get(memberId);
+      return member === undefined ? name : names.nameOf(member.processId);
+    },
+  };
+}
+
+/** Says how a member left in an entry, if it did. A static member that shuts down has no event. */
+export function departureText(entry: JournalEntry, memberId: string | null): string | undefined {
+  const event = entry.events?.findLast(
+    (each) => 'text' in each && each.member.memberId === memberId,
+  );
+  if (event !== undefined && 'text' in event) return event.text;
+  return entry.cause === 'leave' && entry.memberId === memberId ? entryLines(entry)[0] : undefined;
+}
+
+function* marksOf(entry: JournalEntry): Generator<MemberMark> {
+  const { atMs, memberId, events = [] } = entry;
+  const text = entry.cause === 'leave' ? departureText(entry, memberId) : undefined;
+  if (text !== undefined) return yield { atMs, kind: 'removal', memberId, text };
+  for (const event of events) {
+    if (event.type === 'epochBumped' && event.trigger.kind === 'drain')
+      yield { atMs, kind: 'drain', memberId: null, text: event.trigger.text };
+    if (event.type === 'memberJoined')
+      yield {
+        atMs,
+        kind: 'join',
+        memberId: event.member.memberId,
+        text: joinText(event.member.name),
+      };
+    if (event.type === 'memberRemoved' && event.reason !== 'replaced')
+      yield { atMs, kind: 'removal', memberId: event.member.memberId, text: event.text };
+  }
+}
+
+export function overlaps(a: Period, b: Period): boolean {
+  return a.startMs <= b.endMs && b.startMs <= a.endMs;
+}

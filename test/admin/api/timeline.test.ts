@@ -1,0 +1,241 @@
+import { expect } from 'chai';
+import { HistoryViews } from '../../../src/admin/api/views/history.ts';
+import { TIMELINE_QUERY, type TimelineQuery } from '../../../src/admin/api/views/timeline.ts';
+import { parseQuery } from '../../../src/admin/parameters.ts';
+import { LONGEST_PAUSES_MAX } from '../../../src/history/pause-account.ts';
+import type { Timeline } from '../../../src/history/timeline/types.ts';
+import { requestSlicer } from '../../../src/lib/time-slicer.ts';
+import { RecordedGroup } from '../../history/recorded-group.ts';
+import { dependenciesOf } from './api-fixture.ts';
+
+/** Returns a group in which orders-2 runs the second half of the tasks, and the present time. */
+async function settled({ instanceId = null as string | null, tasks = 6, warmups = 3 } = {}) {
+  const group = await RecordedGroup.start({ numWarmupReplicas: warmups });
+  for (const topic of ['in', 'app-store-changelog']) group.harness.topics.set(topic, tasks);
+  group.followReports();
+  await group.join(1);
+  await group.join(2, { instanceId });
+  await group.run(20, { lag: 0 });
+  return { group, from: group.harness.clock.nowMs() };
+}
+
+async function timelineOf(group: RecordedGroup, query = '', prunedAtMs?: number) {
+  const dependencies = dependenciesOf(group);
+  const pruned = async () =>
+    prunedAtMs === undefined ? undefined : { count: 1, latestAtMs: prunedAtMs };
+  const views = new HistoryViews(
+    { ...dependencies, journal: { ...dependencies.journal, pruned } },
+    requestSlicer,
+  );
+  const values = parseQuery(TIMELINE_QUERY, new URLSearchParams(query)) as TimelineQuery;
+  return views.timeline('g', values).finally(() => views.close());
+}
+
+const partsOf = ({ rows }: Timeline, task = '0_3') =>
+  rows.find((row) => row.task === task)?.parts ?? [];
+
+/** Lists a row's parts, with seconds since the start of the period. */
+function rowOf(timeline: Timeline, task?: string): string[] {
+  const seconds = (atMs: number) => Math.max(0, atMs - timeline.startMs) / 1000;
+  return partsOf(timeline, task).map(({ kind, process, accuracy, startMs, endMs }) =>
+    `${seconds(startMs)}-${seconds(endMs)} ${kind} ${process ?? accuracy ?? ''}`.trim(),
+  );
+}
+
+/** Lets orders-1 report, once a second, that it restores these partitions. */
+async function restore(group: RecordedGroup, seconds: number, partitions = [3, 4, 5]) {
+  const at = (offset: number) =>
+    partitions.map((partition) => ({ subtopologyId: '0', partition, offset: BigInt(offset) }));
+  for (let second = 0; second < seconds; second++) {
+    await group.harness.clock.advance(1000);
+    await group.send(1, { taskOffsets: at(second * 10_000), taskEndOffsets: at(seconds * 10_000) });
+  }
+}
+
+/** orders-2 falls silent after 5 s, and orders-1 then restores its tasks for 10 s. */
+async function crashed() {
+  const { group, from } = await settled();
+  await group.run(5);
+  group.members.delete(2);
+  await group.run(46);
+  await restore(group, 10);
+  return { group, from };
+}
+
+describe('the timeline of a group', () => {
+  it('cuts a crash out of both owners, from the last sign of life to the end of the restoration', async () => {
+    const { group, from } = await crashed();
+    await group.run(9, { lag: 0 });
+    group.recorder = group.newRecorder();
+    const timeline = await timelineOf(group, `from=${from}`);
+    expect(rowOf(timeline)).to.deep.equal([
+      '0-5 active orders-2',
+      '5-62 pause estimate',
+      '62-70 active orders-1',
+    ]);
+    expect(rowOf(timeline, '0_0')).to.deep.equal(['0-70 active orders-1']);
+    const text = 'orders-2-t1 missed its session timeout (45 s)';
+    expect(partsOf(timeline)[1]?.reasons).to.include.members([
+      text,
+      `Task 0_3 moved from orders-2-t1 to orders-1-t1 because ${text}`,
+    ]);
+    expect(timeline.marks).to.deep.equal([{ atMs: from + 50_000, kind: 'removal', text }]);
+    expect(await timelineOf(group, `rebalance=${from + 50_000}`)).to.include({
+      startMs: from + 5_000 - 5_700,
+      endMs: from + 62_000 + 5_700,
+    });
+  });
+
+  it('shows the time of a silent owner as unknown before its removal', async () => {
+    const { group, from } = await settled();
+    await group.run(5);
+    group.members.delete(2);
+    await group.run(30);
+    expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
+      '0-5 active orders-2',
+      '5-35 unknown',
+    ]);
+  });
+
+  it('shows a restoration as open, and as a lower bound after a failover', async () => {
+    const { group, from } = await crashed();
+    await group.run(4);
+    expect(rowOf(await timelineOf(group, `from=${from}`)).slice(1)).to.deep.equal([
+      '5-61 pause open',
+      '61-65 unknown',
+    ]);
+    group.recorder = group.newRecorder();
+    const [, pause] = partsOf(await timelineOf(group, `from=${from}`));
+    expect(pause).to.include({ startMs: from + 5_000, accuracy: 'lowerBound' });
+    expect(pause?.reasons.at(-1)).to.include('Headgate restarted or failed over');
+  });
+
+  it('shows the warm-up of a drain, and names the drain that did not finish', async () => {
+    const { group, from } = await settled();
+    const selectors = [{ kind: 'clientId', value: 'orders-2' }] as const;
+    await group.harness.settle(group.harness.router.drains.start({ groupId: 'g', selectors }));
+    await group.run(20, { lag: 19_000 });
+    await group.stop(2);
+    await group.run(10, { lag: 0 });
+    const timeline = await timelineOf(group, `from=${from}`);
+    const [, warmup, pause] = partsOf(timeline);
+    expect(warmup).to.include({ kind: 'warmup', process: 'orders-1' });
+    expect(warmup?.reasons[0]).to.include('because a drain of process');
+    expect(pause?.reasons[0]).to.include('left the group while it was draining');
+    expect(timeline.marks.map(({ kind }) => kind)).to.deep.equal(['drain', 'removal']);
+  });
+
+  it('shows the restart of a static member, which has no rebalance', async () => {
+    const { group, from } = await settled({ instanceId: 'second' });
+    await group.run(5);
+    await group.stop(2, { memberEpoch: -2, instanceId: 'second' });
+    await group.run(10);
+    expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
+      '0-5 active second',
+      '5-15 pause open',
+    ]);
+    await group.join(2, { instanceId: 'second' });
+    await group.run(10, { lag: 0 });
+    const timeline = await timelineOf(group, `from=${from}`);
+    expect(partsOf(timeline).map(({ kind }) => kind)).to.deep.equal(['active', 'pause', 'active']);
+    expect(partsOf(timeline)[1]?.reasons[0]).to.match(/second.* temporarily/);
+    expect(timeline.marks.map(({ kind }) => kind)).to.deep.equal(['removal', 'join']);
+  });
+
+  it('shows a stopped application as paused, also in a later period', async () => {
+    const { group, from } = await settled();
+    await group.stop(2);
+    await group.stop(1);
+    await group.run(30);
+    expect(rowOf(await timelineOf(group, `from=${from + 10_000}`))).to.deep.equal([
+      '0-20 pause open',
+    ]);
+  });
+
+  it('gives the threads of a process one mark', async () => {
+    const { group, from } = await settled();
+    for (const n of [3, 4]) await group.join(n, { processId: 'p3' });
+    await group.harness.clock.advance(1000);
+    expect((await timelineOf(group, `from=${from}`)).markCount).to.equal(1);
+  });
+
+  it('shows the time without an owner as a lower bound in entries without a list', async () => {
+    const { group, from } = await crashed();
+    await group.run(9, { lag: 0 });
+    for (const event of group.entries.flatMap(({ events = [] }) => events))
+      Reflect.deleteProperty(event, 'longestPauses');
+    expect(rowOf(await timelineOf(group, `from=${from}`))[1]).to.equal('50-50 pause lowerBound');
+  });
+
+  it('shows pruned and lost entries as unknown, and an empty journal as a sentence', async () => {
+    const { group, from } = await crashed();
+    await group.run(9, { lag: 0 });
+    const query = `from=${from}`;
+    expect(rowOf(await timelineOf(group, query, from + 2_000), '0_0')).to.deep.equal([
+      '0-2 unknown',
+      '2-70 active orders-1',
+    ]);
+    for (const [period, prunedAtMs] of [
+      [query, from + 69_000],
+      [`${query}&to=${from + 1_000}`, from + 2_000],
+      [`rebalance=${from}`, from + 2_000],
+    ] as const)
+      expect((await timelineOf(group, period, prunedAtMs)).notice).to.include('pruned');
+    const removal = group.entries.findIndex(({ cause }) => cause === 'session expired');
+    group.entries.splice(removal, 1);
+    expect(rowOf(await timelineOf(group, query), '0_0')).to.deep.equal([
+      '0-50 unknown',
+      '50-70 active orders-1',
+    ]);
+    group.entries.length = removal;
+    expect(rowOf(await timelineOf(group, query))).to.deep.equal(['0-70 unknown']);
+    group.entries.length = 0;
+    expect((await timelineOf(group)).notice).to.include('never kept');
+  });
+
+  it('stores the longest pauses of a large group, and lists those tasks first', async () => {
+    const { group, from } = await settled({ tasks: 1_000, warmups: 500 });
+    await group.stop(2);
+    await group.run(1);
+    await restore(group, 10, [777]);
+    await group.run(5, { lag: 0 });
+    const event = group.entries.at(-1)?.events?.find((each) => each.type === 'pauseMeasured');
+    expect(event?.pause.tasks).to.equal(500);
+    expect(event?.longestPauses).to.have.length(LONGEST_PAUSES_MAX);
+    const pageOf = (page: number) => timelineOf(group, `from=${from}&page=${page}`);
+    expect((await pageOf(1)).rows[0]?.task).to.equal('0_777');
+    const pausedOn = async (page: number) =>
+      (await pageOf(page)).rows.filter(({ parts }) => parts.some(({ kind }) => kind === 'pause'))
+        .length;
+    expect([await pausedOn(10), await pausedOn(11)]).to.deep.equal([50, 0]);
+    expect(await pageOf(99)).to.deep.equal(await pageOf(20));
+  });
+
+  it('bounds the row of a task that keeps moving', async () => {
+    const { group } = await settled({ warmups: 0 });
+    for (let round = 0; round < 40; round++) {
+      await group.stop(2);
+      await group.run(2);
+      await group.join(2);
+      await group.run(3);
+    }
+    const parts = partsOf(await timelineOf(group));
+    expect(parts.length).to.be.below(105);
+    expect(parts[0]?.reasons[0]).to.include('Choose a shorter period');
+  });
+
+  for (const query of [
+    'from=yesterday',
+    'to=-1',
+    'from=2&to=1',
+    'from=9999999999999',
+    'minutes=0',
+    'rebalance=9999999999999',
+    'page=0',
+  ])
+    it(`rejects ${query}, and names the parameter`, async () => {
+      const error = await timelineOf((await settled()).group, query).catch((cause) => cause);
+      expect(error).to.include({ status: 400 });
+      expect(error.message).to.include(`Invalid ${query.split('=')[0]} `);
+    });
+});
