@@ -17,6 +17,7 @@ export const VIEWS = [
   'tasks',
   'lag',
   'rebalances',
+  'timeline',
   'epochs',
   'machines',
   'topology',

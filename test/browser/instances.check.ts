@@ -24,6 +24,8 @@ describe('console with several instances', () => {
     await expectCount(rows(page, 'Members'), 1);
     await joinMember(client, groupId);
     await rows(page, 'Members').nth(1).waitFor();
+    await link(page, 'Timeline').click();
+    await expectCount(page.getByLabel('Events').getByText('joined the group'), 2);
 
     await link(page, 'Instances').click();
     await expectCount(rows(page, 'Instances'), 2);

@@ -40,6 +40,15 @@ describe('the sandbox in the console', () => {
       expect(outside).to.deep.equal([]);
     }
 
+    it('links to the timeline of its group', async () => {
+      await page.goto(demo.sandboxUrl());
+      await link(page, 'Timeline').click();
+      await page
+        .getByRole('button', { name: /^0_0: Active on/ })
+        .first()
+        .waitFor();
+    });
+
     it('keeps the steps of a crash when a planned move follows, and links to the full chart', async () => {
       const crash = ['released', 'opening', 'running'];
       const states = [...crash, 'staged', 'granted', 'revoking', ...crash];

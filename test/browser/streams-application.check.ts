@@ -89,6 +89,12 @@ describe('console with a real application and default settings', function () {
     );
     await link(page, 'Rebalances').click();
     await see(rows(page, 'Rebalances').first(), cause);
+    await link(rows(page, 'Rebalances').first(), 'Timeline').click();
+    await see(page.getByLabel('Pauses'), cause);
+    await page
+      .getByRole('button', { name: new RegExp(`^${task}: Paused for about [45]\\d s`) })
+      .click();
+    await see(page.getByLabel('Selected part'), `to ${survivor} because ${cause}`);
     await link(page, 'Groups').click();
     await rows(page, 'Groups')
       .getByRole('link', { name: /^[\d,]+$/ })

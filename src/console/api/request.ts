@@ -1,6 +1,7 @@
 import type * as Api from '../../admin/api/types.ts';
 import type { TopologyVersionsResponse } from '../../admin/topology-routes.ts';
 import type { SandboxResponse } from '../../cli/demo/sandbox-api.ts';
+import type { Timeline } from '../../history/timeline/types.ts';
 import type { LagResponse } from '../../lag/types.ts';
 import type { TopologyDiff } from '../../topology-view/diff.ts';
 import { formatUrl, type UrlParameters } from '../lib/route.ts';
@@ -17,6 +18,7 @@ export type Responses = {
   config: Api.ConfigResponse;
   'task-history': Api.TaskHistoryResponse;
   rebalances: Api.RebalancesResponse;
+  timeline: Timeline;
   assignment: Api.AssignmentResponse;
   machines: Api.MachinesResponse;
   'machine-events': Api.MachineEventsResponse;

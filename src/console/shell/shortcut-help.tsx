@@ -4,6 +4,8 @@ import { useShortcut } from '../lib/use-shortcut.ts';
 const SHORTCUTS = {
   g: 'Go to the list of groups',
   '1–9': 'Switch between the views of a group',
+  t: 'Open the timeline of a group',
+  Arrows: 'Move between the parts of a timeline',
   '/': 'Search the current view',
   p: 'Pause or resume live updates',
   j: 'Select the next event of a state machine',

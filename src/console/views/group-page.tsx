@@ -16,19 +16,21 @@ import { OverviewView } from './overview/overview-view.tsx';
 import { RebalancesView } from './rebalances/rebalances-view.tsx';
 import { SandboxLink } from './sandbox/sandbox-link.tsx';
 import { TasksView } from './tasks/tasks-view.tsx';
+import { TimelineView } from './timeline/timeline-view.tsx';
 import { TopologyView } from './topology/topology-view.tsx';
 import { WhatIfView } from './what-if/what-if-view.tsx';
 
 const VIEWS = [
-  { name: 'overview', label: 'Overview', View: OverviewView },
-  { name: 'tasks', label: 'Tasks', View: TasksView },
-  { name: 'lag', label: 'Lag', View: LagView },
-  { name: 'rebalances', label: 'Rebalances', View: RebalancesView },
-  { name: 'epochs', label: 'Epochs', View: EpochsView },
-  { name: 'machines', label: 'State machines', View: MachinesView },
-  { name: 'topology', label: 'Topology', View: TopologyView },
-  { name: 'what-if', label: 'What-if', View: WhatIfView },
-  { name: 'config', label: 'Configuration', View: ConfigView },
+  { name: 'overview', label: 'Overview', shortcut: '1', View: OverviewView },
+  { name: 'tasks', label: 'Tasks', shortcut: '2', View: TasksView },
+  { name: 'lag', label: 'Lag', shortcut: '3', View: LagView },
+  { name: 'rebalances', label: 'Rebalances', shortcut: '4', View: RebalancesView },
+  { name: 'timeline', label: 'Timeline', shortcut: 't', View: TimelineView },
+  { name: 'epochs', label: 'Epochs', shortcut: '5', View: EpochsView },
+  { name: 'machines', label: 'State machines', shortcut: '6', View: MachinesView },
+  { name: 'topology', label: 'Topology', shortcut: '7', View: TopologyView },
+  { name: 'what-if', label: 'What-if', shortcut: '8', View: WhatIfView },
+  { name: 'config', label: 'Configuration', shortcut: '9', View: ConfigView },
 ];
 
 type Props = { readonly groupId: string; readonly view: string };
@@ -50,12 +52,12 @@ export function GroupPage({ groupId, view }: Props) {
           <>
             <VerdictBanner application={toApplication(group)} />
             <nav class="tabs" aria-label="Views">
-              {VIEWS.map(({ name, label }, index) => (
+              {VIEWS.map(({ name, label, shortcut }) => (
                 <Tab
                   key={name}
                   href={groupHref(groupId, name)}
                   label={label}
-                  shortcut={String(index + 1)}
+                  shortcut={shortcut}
                   isCurrent={name === view}
                 />
               ))}

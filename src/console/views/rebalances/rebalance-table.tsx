@@ -29,7 +29,7 @@ export const REBALANCE_COLUMNS: readonly Column<Rebalance>[] = [
   {
     title: 'Trigger',
     class: 'prose',
-    cell: ({ triggers, triggerCount }) => (
+    cell: ({ triggers, triggerCount, unfinishedDrains = [] }) => (
       <>
         {triggers.map(({ text }, index) => (
           <p key={index} class={index > 0 ? 'detail' : undefined}>
@@ -39,13 +39,23 @@ export const REBALANCE_COLUMNS: readonly Column<Rebalance>[] = [
         {triggerCount > triggers.length && (
           <p class="detail">and {formatCount(triggerCount - triggers.length, 'more change')}</p>
         )}
+        {unfinishedDrains.map((text, index) => (
+          <p key={index}>
+            <strong>
+              <Text>{text}</Text>
+            </strong>
+          </p>
+        ))}
       </>
     ),
   },
   {
     title: 'Outcome',
-    cell: ({ outcome }) => (
-      <span class={`badge ${OUTCOMES[outcome].tone}`}>{OUTCOMES[outcome].label}</span>
+    cell: ({ outcome, unfinishedDrains }) => (
+      <div class="chips">
+        <span class={`badge ${OUTCOMES[outcome].tone}`}>{OUTCOMES[outcome].label}</span>
+        {unfinishedDrains && <span class="badge warning">Unfinished drain</span>}
+      </div>
     ),
   },
   { title: 'Phases', class: 'narrow', cell: (rebalance) => <PhaseBars rebalance={rebalance} /> },
@@ -84,6 +94,12 @@ export function RebalanceTable({ groupId, history: { rebalances, epochs } }: Pro
     );
   }
 
+  const changeLinks = (rebalance: Rebalance) => (
+    <div>
+      <p>{epochLink(rebalance)}</p>
+      <a href={groupHref(groupId, 'timeline', { rebalance: rebalance.startedAtMs })}>Timeline</a>
+    </div>
+  );
   const replayHref = ({ startedAtMs }: Rebalance) =>
     groupHref(groupId, 'machines', { rebalance: startedAtMs, event: 'first' });
   const replayLink = (rebalance: Rebalance) => (
@@ -103,7 +119,7 @@ export function RebalanceTable({ groupId, history: { rebalances, epochs } }: Pro
         { ...STARTED_COLUMN, cell: replayLink },
         ...REBALANCE_COLUMNS.filter((column) => column !== STARTED_COLUMN),
         PAUSE_COLUMN,
-        { title: 'Changes', class: 'narrow', cell: epochLink },
+        { title: 'Changes', class: 'narrow', cell: changeLinks },
       ]}
       rows={rows.toReversed()}
       rowHref={replayHref}

@@ -12,7 +12,7 @@ export function RebalancesView({ group: { groupId } }: ViewProps) {
   const classic = useResource('classic-rebalances', { group: groupId }).data;
   return (
     <>
-      <Card title="Rebalance timeline" actions={<Search label="Search triggers" />}>
+      <Card title="Rebalances" actions={<Search label="Search triggers" />}>
         <Loaded resource={resource}>
           {(history) => (
             <>

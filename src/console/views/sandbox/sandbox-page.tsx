@@ -24,6 +24,7 @@ export function SandboxPage() {
         {resource.data && (
           <>
             <span class="muted">The processes are simulated, and the coordinator is real.</span>
+            <a href={groupHref(SANDBOX_GROUP, 'timeline', { minutes: 5 })}>Timeline</a>
             <a href={groupHref(SANDBOX_GROUP)}>All views of this group</a>
           </>
         )}

@@ -1,0 +1,190 @@
+import type { JSX } from 'preact';
+import type { Timeline, TimelinePart } from '../../../history/timeline/types.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { Card } from '../../components/card.tsx';
+import { EmptyState } from '../../components/empty-state.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { Pager, usePage } from '../../components/pager.tsx';
+import { TaskLink } from '../../components/task-link.tsx';
+import { Text } from '../../components/text.tsx';
+import { Time } from '../../components/time.tsx';
+import { compareNaturally, formatNumber } from '../../lib/format.ts';
+import { groupHref, hrefWith, setParameters, useRoute } from '../../lib/route.ts';
+import { useShortcut } from '../../lib/use-shortcut.ts';
+import type { ViewProps } from '../view-props.ts';
+import {
+  durationOf,
+  durationText,
+  idOf,
+  isNotablePause,
+  MARK_SYMBOLS,
+  titleOf,
+} from './part-text.ts';
+import { TimelineChart } from './timeline-chart.tsx';
+
+const PERIODS = { 5: '5 min', 15: '15 min', 60: '1 h', 1440: '1 day', 10080: '7 days' };
+const KEYS = {
+  active: 'Active on a process',
+  warmup: 'Warm-up',
+  'pause brief': 'Change of owner',
+  pause: 'Pause',
+  'pause estimate': 'Estimated pause',
+  unknown: 'Unknown',
+};
+const CAUSES_MAX = 5;
+
+export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
+  const { from, to, minutes, rebalance, page, task = '', part } = useRoute().parameters;
+  const resource = useResource('timeline', { group: groupId, from, to, minutes, rebalance, page });
+  const selected = resource.data?.rows
+    .find((row) => row.task === task)
+    ?.parts.find((each) => idOf(each) === part);
+  const pager = usePage('page', resource.data?.taskCount ?? 0);
+  const current = from ?? to ?? rebalance ?? minutes ?? '15';
+  const periods = (
+    <nav class="segments" aria-label="Period">
+      {Object.entries(PERIODS).map(([value, label]) => (
+        <a
+          key={value}
+          href={groupHref(groupId, 'timeline', { minutes: value })}
+          aria-current={value === current}
+        >
+          {label}
+        </a>
+      ))}
+    </nav>
+  );
+  return (
+    <>
+      <Card title="Timeline" actions={periods}>
+        <Loaded resource={resource}>
+          {(timeline) =>
+            timeline.notice ? (
+              <EmptyState title={timeline.notice} />
+            ) : (
+              <>
+                <Causes timeline={timeline} />
+                <TimelineChart timeline={timeline} selected={selected} />
+                <Pager page={pager} />
+                <Events timeline={timeline} />
+              </>
+            )
+          }
+        </Loaded>
+      </Card>
+      {selected && <PartDetails task={task} part={selected} />}
+    </>
+  );
+}
+
+/** Groups the pauses of the page by their cause, the longest first. */
+function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline }): JSX.Element {
+  const pauses = rows.flatMap(({ task, parts }) =>
+    parts.filter(isNotablePause).map((part) => ({ ...part, task })),
+  );
+  const causes = Map.groupBy(
+    pauses.sort((a, b) => durationOf(b) - durationOf(a)),
+    ({ reasons }) => reasons[0] ?? '',
+  );
+  return (
+    <section class="lines causes" aria-label="Pauses">
+      {rows.length < taskCount && (
+        <p class="muted">The tasks with the longest pauses come first. On this page:</p>
+      )}
+      {causes.size === 0 && <p>No pause of a second or more was observed.</p>}
+      {[...causes].slice(0, CAUSES_MAX).map(([cause, parts]) => {
+        const tasks = [...new Set(parts.map(({ task }) => task))].sort(compareNaturally);
+        const range = new Set([...parts.slice(-1), ...parts.slice(0, 1)].map(durationText));
+        return (
+          <p key={cause}>
+            <strong>
+              <Text>{`${tasks.join(', ')} paused for ${[...range].join(' to ')}.`}</Text>
+            </strong>{' '}
+            Cause: <Text>{cause}</Text>
+          </p>
+        );
+      })}
+      {causes.size > CAUSES_MAX && <p class="muted">Shorter pauses have other causes.</p>}
+    </section>
+  );
+}
+
+function Events({ timeline: { marks, markCount } }: { readonly timeline: Timeline }): JSX.Element {
+  return (
+    <div class="part stack detail">
+      <div class="row timeline-keys">
+        {Object.entries(KEYS).map(([kind, label]) => (
+          <span key={kind}>
+            <i class={`bar bar-${kind}`} /> {label}
+          </span>
+        ))}
+        {Object.entries(MARK_SYMBOLS).map(([kind, symbol]) => (
+          <span key={kind}>
+            {symbol} {kind}
+          </span>
+        ))}
+      </div>
+      {marks.length < markCount && (
+        <p>
+          The latest {marks.length} of {formatNumber(markCount)} events:
+        </p>
+      )}
+      <ol class="timeline-events" aria-label="Events">
+        {marks.map(({ atMs, kind, text }, index) => (
+          <li key={index}>
+            <strong>
+              {MARK_SYMBOLS[kind]}
+              {index + 1}
+            </strong>
+            <Time atMs={atMs} />
+            <Text>{text}</Text>
+          </li>
+        ))}
+      </ol>
+      <p>
+        Select a part for its times and reason. Pauses come from heartbeats, so they lack a group's
+        first restoration, a hung thread, and the client's time to close a task.
+      </p>
+    </div>
+  );
+}
+
+function PartDetails({
+  task,
+  part,
+}: {
+  readonly task: string;
+  readonly part: TimelinePart;
+}): JSX.Element {
+  const close = (): void => setParameters({ task: undefined, part: undefined });
+  useShortcut('Escape', close);
+  const marginMs = Math.max(5_000, Math.round(durationOf(part) / 2));
+  const zoom = {
+    from: Math.max(0, part.startMs - marginMs),
+    to: part.endMs + marginMs,
+    rebalance: undefined,
+    minutes: undefined,
+  };
+  return (
+    <section class="card padded lines part-details" aria-label="Selected part" aria-live="polite">
+      <div class="row">
+        <TaskLink task={task} />
+        <h2>
+          <Text>{titleOf(part)}</Text>
+        </h2>
+        <span class="muted">
+          <Time atMs={part.startMs} /> to <Time atMs={part.endMs} />
+        </span>
+        <a href={hrefWith(zoom)}>Zoom in</a>
+        <button type="button" class="link" onClick={close}>
+          Close
+        </button>
+      </div>
+      {part.reasons.map((reason, index) => (
+        <p key={index}>
+          <Text>{reason}</Text>
+        </p>
+      ))}
+    </section>
+  );
+}

@@ -1,0 +1,76 @@
+import { expect } from 'chai';
+import type { Page } from 'playwright-core';
+import {
+  expectAccessible,
+  expectAccessibleAtBothWidths,
+  expectCount,
+  link,
+  rows,
+  see,
+  withPage,
+} from './browser.ts';
+import { COUNT_TOPOLOGY, withServer } from './console-server.ts';
+
+describe('console timeline', () => {
+  let page: Page;
+  const server = withServer();
+  withPage((opened) => {
+    page = opened;
+  });
+  const details = () => page.getByLabel('Selected part');
+
+  it('follows a pause live, and keeps a selection by keyboard in its URL', async () => {
+    const group = await server.group('orders').grow('alpha', 'beta');
+    await page.goto(server.url('/#/groups/orders/overview'));
+    await link(page, 'Timeline').waitFor();
+    await page.keyboard.press('t');
+    await see(page.getByLabel('Events'), 'beta joined the group');
+    await group.members.pop()?.leave();
+    await see(page.getByLabel('Pauses'), 'beta left the group');
+    await group.settle();
+    await expectCount(page.getByRole('button', { name: /Not yet seen running/ }), 0);
+
+    await link(page, '7 days').focus();
+    for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
+    await see(details(), 'Active on alpha');
+    for (let row = 0; row < 11; row++) await page.keyboard.press('ArrowDown');
+    for (let part = 0; part < 3; part++) await page.keyboard.press('ArrowRight');
+    const reason = 'Task 0_11 moved from beta to alpha because beta left the group';
+    await see(details(), reason);
+    await link(details(), 'Zoom in').click();
+    expect(page.url()).to.match(/task=0_11&part=pause-\d+&from=\d+&to=\d+$/);
+    await page.reload();
+    await see(details(), reason);
+    await expectAccessibleAtBothWidths(page, 'timeline');
+    await page.keyboard.press('Escape');
+    await expectCount(details(), 0);
+  });
+
+  it('is linked from a rebalance, which shows its unfinished drain', async () => {
+    await server.configure('orders', 'streams.num.warmup.replicas', '0');
+    const group = await server.group('orders', { topology: COUNT_TOPOLOGY }).grow('alpha', 'beta');
+    await server.configure('orders', 'streams.num.warmup.replicas', '2');
+    await page.request.post(server.url('/../groups/orders/drain'), {
+      data: { processIds: ['process-beta'] },
+    });
+    await group.members.pop()?.leave();
+    await group.settle();
+    await page.goto(server.url('/#/groups/orders/rebalances'));
+    const row = rows(page, 'Rebalances').filter({ hasText: 'Unfinished drain' });
+    const text = 'beta left the group while it was draining';
+    await see(row, text);
+    await expectAccessible(page, 'unfinished-drain');
+    await link(row, 'Timeline').click();
+    await see(page.getByLabel('Events'), text);
+    expect(page.url()).to.match(/timeline\?rebalance=\d+$/);
+  });
+
+  it('explains an invalid period, and one without entries', async () => {
+    await server.group('orders').grow('alpha');
+    await page.goto(server.url('/#/groups/orders/timeline?to=noon'));
+    await see(page.getByRole('alert'), 'Invalid to "noon"');
+    await page.goto(server.url('/#/groups/orders/timeline?from=1&to=2'));
+    await see(page, 'The journal has no entries for this period');
+    await expectCount(page.getByLabel('Tasks over time'), 0);
+  });
+});
