@@ -5,6 +5,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { chromium } from 'playwright-core';
 import { overlaps } from '../../../src/history/timeline/survey.ts';
@@ -34,7 +35,10 @@ async function fill(app: DirectApplication, members: number): Promise<number> {
   expect((await app.digest(STATE.count)).records).to.equal(STATE.count);
   await app.feed(TASKS);
   await app.progresses();
-  return Date.now();
+  // A gap needs output before it.
+  const sinceMs = Date.now();
+  await sleep(2 * LONG_MS);
+  return sinceMs;
 }
 
 /** Finds a partition's longest gap, and then those before and after it. */
@@ -58,7 +62,7 @@ async function longGaps(
 /** Expects the same long pauses in the timeline and in the output, and returns their causes. */
 async function compare(app: DirectApplication, { admin }: Coordinator, sinceMs: number) {
   await app.progresses();
-  const url = `http://${admin}/api/timeline?group=${app.id}&from=${sinceMs - LONG_MS}`;
+  const url = `http://${admin}/api/timeline?group=${app.id}&from=${sinceMs}`;
   const timeline = await waitForResponse<Timeline>('the end of all pauses', url, ({ rows }) =>
     rows.every(({ parts }) => parts.every(({ accuracy }) => accuracy !== 'open')),
   );
@@ -67,7 +71,7 @@ async function compare(app: DirectApplication, { admin }: Coordinator, sinceMs: 
   const causes: string[] = [];
   const unmatched: object[] = [];
   for (const [partition, { task, parts }] of timeline.rows.entries()) {
-    const gaps = await longGaps(app, partition, sinceMs - LONG_MS / 5, timeline.endMs);
+    const gaps = await longGaps(app, partition, sinceMs, timeline.endMs);
     const pauses = parts.filter(({ kind }) => kind === 'pause');
     for (const gap of gaps) {
       const pause = pauses.find((each) => overlaps(each, gap));

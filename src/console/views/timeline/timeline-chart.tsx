@@ -50,7 +50,7 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
   const { task, part } = useRoute().parameters;
   useEffect(() => {
     document.querySelector('.bar[aria-pressed=true]')?.scrollIntoView({ block: 'nearest' });
-  }, [task, part]);
+  }, [task, part, width]);
 
   function bar(task: string, part: TimelinePart, index: number): JSX.Element {
     const { kind, process = '', accuracy = '' } = part;
@@ -101,7 +101,9 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
         return (
           <div key={task} class="lane">
             <Id>{task}</Id>
-            <div class="track">{parts.map((part, index) => bar(task, part, index))}</div>
+            <div class="track">
+              {width > 0 && parts.map((part, index) => bar(task, part, index))}
+            </div>
             <span class={longest && isNotablePause(longest) ? 'notable' : 'muted'}>
               {longest ? durationText(longest) : '–'}
             </span>

@@ -98,7 +98,7 @@ function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline
         return (
           <p key={cause}>
             <strong>
-              <Text>{`${tasks.join(', ')} paused for ${[...range].join(' to ')}.`}</Text>
+              <Text>{`${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.join(', ')} paused for ${[...range].join(' to ')}.`}</Text>
             </strong>{' '}
             Cause: <Text>{cause}</Text>
           </p>
@@ -142,8 +142,8 @@ function Events({ timeline: { marks, markCount } }: { readonly timeline: Timelin
         ))}
       </ol>
       <p>
-        Select a part for its times and reason. Pauses come from heartbeats, so they lack a group's
-        first restoration, a hung thread, and the client's time to close a task.
+        Select a part for its times and reason. Pauses are deduced from heartbeats, so they omit a
+        group's first restoration, a hung thread, and the client's time to close a task.
       </p>
     </div>
   );
