@@ -23,10 +23,15 @@ const UNKNOWN = {
   before: 'The journal does not cover this time, or the streams group did not exist yet',
   lost: 'The journal lacks entries of this time, usually because Headgate crashed',
   crowded: 'The task changed too often to draw this time. Choose a shorter period',
+  expired: 'The owner sent no heartbeat before its removal, so it may have stopped',
   unconfirmed: 'The task has yet to be seen running',
 };
+const NOT_READY = 'The group was NotReady, usually because of a missing or misconfigured topic';
 const UNMEASURED =
   'Only the time without an owner is known. The whole pause was not recorded, or was not among the longest of its rebalance';
+
+/** An unbroken time in which a task did not run. A gap is a time without a running owner. */
+type Stop = { startMs: number; endMs: number; measured: TaskPause[]; gaps: Span[] };
 
 export function* partsOf(
   task: string,
@@ -44,14 +49,8 @@ export function* partsOf(
       .slice(-SPANS_MAX);
   const spans = shown(all);
   const measured = [...(survey.pauses.get(task)?.values() ?? [])];
-  const gaps = all.filter(({ kind }) => kind === 'unowned');
-  const pauses = yield* mapInSteps(shown(measured), (pause) => pausePart(pause, true, all, survey));
-  for (const gap of shown(gaps)) {
-    if (pauses.some((pause) => overlaps(pause, gap))) continue;
-    const earlier = measured.find((pause) => overlaps(pause, gap));
-    pauses.push(pausePart(earlier ?? { task, ...gap }, earlier !== undefined, all, survey));
-    yield;
-  }
+  const stops = shown(mergeStops([...measured, ...all.flatMap((span) => gapsOf(span, survey))]));
+  const pauses = yield* mapInSteps(stops, (stop) => pausePart(task, stop, survey));
   const last = all.at(-1);
   const silentMs =
     last?.kind === 'active' ? survey.silentMs.get(last.member?.memberId ?? '') : undefined;
@@ -67,6 +66,12 @@ export function* partsOf(
     ...[...shown(survey.holes), ...spans.filter(({ kind }) => kind === 'unknown')].map(
       ({ startMs, endMs }) => unknown(startMs, endMs, UNKNOWN.lost),
     ),
+    ...stops
+      .filter(
+        (stop) =>
+          stop.measured.length === 0 && stop.gaps[0]?.causes[0]?.cause === 'session expired',
+      )
+      .map(({ startMs }) => unknown(startMs - survey.sessionTimeoutMs, startMs, UNKNOWN.expired)),
     ...measured
       .filter((pause) => isOpen(pause, survey))
       .map(({ endMs }) => unknown(endMs, nowMs, UNKNOWN.unconfirmed)),
@@ -98,37 +103,72 @@ function isOpen(pause: TaskPause, { unrecorded }: Survey): boolean {
   return pause.isOpen === true && unrecorded.includes(pause);
 }
 
+/** A static member keeps its tasks when it shuts down, so an active span can have gaps too. */
+function gapsOf(span: Span, { absences }: Survey): Span[] {
+  if (span.kind !== 'active') return span.kind === 'unowned' ? [span] : [];
+  return (absences.get(span.member?.memberId ?? null) ?? [])
+    .filter(({ leave }) => leave.atMs >= span.startMs && leave.atMs <= span.endMs)
+    .map(({ leave, rejoin }) => ({
+      ...span,
+      startMs: leave.atMs,
+      causes: [leave],
+      ...(rejoin && rejoin.atMs < span.endMs && { endMs: rejoin.atMs, endedBy: rejoin }),
+    }));
+}
+
+function mergeStops(periods: readonly (TaskPause | Span)[]): Stop[] {
+  const stops: Stop[] = [];
+  for (const period of periods.toSorted((a, b) => a.startMs - b.startMs)) {
+    const { startMs, endMs } = period;
+    if (startMs > (stops.at(-1)?.endMs ?? -Infinity))
+      stops.push({ startMs, endMs: startMs, measured: [], gaps: [] });
+    const stop = stops.at(-1) as Stop;
+    stop.endMs = Math.max(stop.endMs, endMs);
+    if ('task' in period) stop.measured.push(period);
+    else stop.gaps.push(period);
+  }
+  return stops;
+}
+
+/** Says why a task stopped, and how a later owner left before the task ran again. */
+function causeOf(task: string, gaps: readonly Span[]): string {
+  const [first] = gaps;
+  if (first === undefined) return 'The journal does not show the cause';
+  const departureOf = ({ causes: [release], member }: Span): string | undefined =>
+    release && departureText(release, member?.memberId ?? null);
+  const move = first.endedBy?.events
+    ?.filter((event) => event.type === 'tasksMoved')
+    .find(({ tasks }) => tasks.includes(task));
+  const revocation = first.causes[0]?.state === 'NotReady' ? NOT_READY : move?.cause;
+  const cause = departureOf(first) ?? revocation ?? 'The task was revoked';
+  // The removal of an absent static member is not a second departure.
+  const later = gaps.find(
+    (gap) => gap !== first && gap.causes[0] !== first.endedBy && departureOf(gap),
+  );
+  return later ? `${cause}, and then ${departureOf(later)}` : cause;
+}
+
 function pausePart(
-  pause: TaskPause,
-  isMeasured: boolean,
-  spans: readonly Span[],
+  task: string,
+  { startMs, endMs, measured, gaps }: Stop,
   survey: Survey,
 ): TimelinePart {
-  const { task, startMs, gap } = pause;
-  const gaps = spans.filter((span) => span.kind === 'unowned' && overlaps(span, pause));
-  const [first, last] = [gaps[0], gaps.at(-1)];
-  // A static member keeps its tasks when it shuts down, so its pause begins without a gap.
-  const owner =
-    spans.find((span) => span.kind === 'active' && overlaps(span, pause))?.member?.memberId ?? null;
-  const leave = survey.leaves.get(`${owner} ${startMs}`);
-  const release = leave ?? first?.causes[0];
-  const move = first?.endedBy?.events?.find(
-    (event) => event.type === 'tasksMoved' && event.tasks.includes(task),
-  );
-  const cause =
-    (release && departureText(release, owner)) ?? (move?.type === 'tasksMoved' ? move.cause : null);
-  const lasts = isOpen(pause, survey) || (last !== undefined && last.endedBy === undefined);
-  const endMs = Math.max(pause.endMs, last?.endMs ?? 0);
-  const restorationMs = endMs - (last?.endMs ?? endMs);
+  const last = gaps.at(-1);
+  const lasts =
+    measured.some((pause) => isOpen(pause, survey)) ||
+    (last !== undefined && last.endedBy === undefined);
+  const restorationMs = endMs - Math.max(startMs, last?.endMs ?? endMs);
+  const gap = measured.findLast((pause) => pause.gap)?.gap;
+  const isMeasured = measured.length > 0;
   const isPartial = !isMeasured || gap !== undefined;
-  const estimate = pause.isEstimate ? 'estimate' : undefined;
+  const estimate = measured.some(({ isEstimate }) => isEstimate) ? 'estimate' : undefined;
   const reasons = [
-    cause ?? (release ? 'The task was revoked' : 'The journal does not show the cause'),
-    ...(startMs < (release?.atMs ?? 0)
+    causeOf(task, gaps),
+    ...(startMs < (gaps[0]?.startMs ?? 0)
       ? ["The pause counts from the owner's last sign of life"]
       : []),
     ...taskHistory(
-      gaps.slice(-MOVES_MAX).flatMap(({ endedBy }) => endedBy ?? []),
+      [...new Set(gaps.slice(-MOVES_MAX).flatMap(({ endedBy }) => endedBy ?? []))],
       task,
     )
       .filter(({ kind }) => kind === 'moved' || kind === 'assigned')

@@ -20,6 +20,7 @@ export type TimelineSource = {
   readonly unrecorded: readonly TaskPause[];
   /** The silence of each member that keeps its tasks but may no longer run, by member id. */
   readonly silentMs: ReadonlyMap<string, number>;
+  readonly sessionTimeoutMs: number;
   readonly nowMs: number;
 };
 
@@ -32,11 +33,13 @@ export type Survey = TimelineSource & {
   /** The measured pauses, by task and start. */
   readonly pauses: ReadonlyMap<string, ReadonlyMap<number, TaskPause>>;
   readonly marks: readonly TimelineMark[];
-  /** The entries of leave requests, by member id and time, with a space between them. */
-  readonly leaves: ReadonlyMap<string, JournalEntry>;
+  /** The temporary leaves of static members, by member id. */
+  readonly absences: ReadonlyMap<string | null, readonly Absence[]>;
   processOf(member: MemberRef): string;
 };
 
+/** `rejoin` is absent unless the member returned under the same id. */
+type Absence = { readonly leave: JournalEntry; rejoin?: JournalEntry };
 type MemberMark = TimelineMark & { readonly memberId: string | null };
 
 /** The threads of a process that join or leave within this time share a mark. */
@@ -57,11 +60,12 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const addPause = (pause: TaskPause): void => {
     const byStart = pauses.get(pause.task) ?? new Map<number, TaskPause>();
     const known = byStart.get(pause.startMs);
-    if (known === undefined || known.isOpen)
+    // A new owner that crashes at once is last heard at the start of the task's previous pause.
+    if (known === undefined || known.isOpen || pause.endMs > known.endMs)
       pauses.set(pause.task, byStart.set(pause.startMs, pause));
   };
   const holes: Period[] = [];
-  const leaves = new Map<string, JournalEntry>();
+  const absences = new Map<string | null, Absence[]>();
   const marks: MemberMark[] = [];
   for (const [index, entry] of entries.entries()) {
     let formerEpoch = entry.groupEpoch;
@@ -75,7 +79,10 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     const previous = entries[index - 1] ?? entry;
     if (formerEpoch > previous.groupEpoch)
       holes.push({ startMs: previous.atMs, endMs: entry.atMs });
-    if (entry.cause === 'leave') leaves.set(`${entry.memberId} ${entry.atMs}`, entry);
+    const own = absences.get(entry.memberId) ?? [];
+    if (entry.cause === 'join') for (const absence of own) absence.rejoin ??= entry;
+    if (temporaryLeaveText(entry) !== undefined)
+      absences.set(entry.memberId, [...own, { leave: entry }]);
     for (const mark of marksOf(entry)) marks.push(mark);
     yield;
   }
@@ -97,7 +104,7 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     sinceMs: entries.length === retained.length ? (incompleteUntilMs ?? firstMs) : firstMs,
     holes,
     holders,
-    leaves,
+    absences,
     pauses,
     marks: marks.filter(isFirstOfProcess).map(({ atMs, kind, text }) => ({ atMs, kind, text })),
     processOf({ memberId, name }) {
@@ -107,13 +114,19 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   };
 }
 
-/** Says how a member left in an entry, if it did. A static member that shuts down has no event. */
+/** Says how a member left in an entry, if it did. */
 export function departureText(entry: JournalEntry, memberId: string | null): string | undefined {
   const event = entry.events?.findLast(
     (each) => 'text' in each && each.member.memberId === memberId,
   );
   if (event !== undefined && 'text' in event) return event.text;
-  return entry.cause === 'leave' && entry.memberId === memberId ? entryLines(entry)[0] : undefined;
+  return entry.memberId === memberId ? temporaryLeaveText(entry) : undefined;
+}
+
+/** A static member that shuts down has no event, so only this line shows that its leave was accepted. */
+function temporaryLeaveText(entry: JournalEntry): string | undefined {
+  if (entry.cause !== 'leave') return undefined;
+  return entryLines(entry).find((line) => line.includes(' left temporarily: '));
 }
 
 function* marksOf(entry: JournalEntry): Generator<MemberMark> {

@@ -6,6 +6,7 @@ import { LONGEST_PAUSES_MAX } from '../../../src/history/pause-account.ts';
 import type { Timeline } from '../../../src/history/timeline/types.ts';
 import { requestSlicer } from '../../../src/lib/time-slicer.ts';
 import { RecordedGroup } from '../../history/recorded-group.ts';
+import { SeededRandom } from '../../support/seeded-random.ts';
 import { dependenciesOf } from './api-fixture.ts';
 
 /** Returns a group in which orders-2 runs the second half of the tasks, and the present time. */
@@ -19,14 +20,18 @@ async function settled({ instanceId = null as string | null, tasks = 6, warmups 
   return { group, from: group.harness.clock.nowMs() };
 }
 
-async function timelineOf(group: RecordedGroup, query = '', prunedAtMs?: number) {
+async function timelineOf(
+  group: RecordedGroup,
+  query = '',
+  prunedAtMs?: number,
+  afterRead?: () => Promise<void>,
+) {
   const dependencies = dependenciesOf(group);
   const pruned = async () =>
     prunedAtMs === undefined ? undefined : { count: 1, latestAtMs: prunedAtMs };
-  const views = new HistoryViews(
-    { ...dependencies, journal: { ...dependencies.journal, pruned } },
-    requestSlicer,
-  );
+  const read: typeof dependencies.journal.read = (...args) =>
+    dependencies.journal.read(...args).finally(afterRead);
+  const views = new HistoryViews({ ...dependencies, journal: { read, pruned } }, requestSlicer);
   const values = parseQuery(TIMELINE_QUERY, new URLSearchParams(query)) as TimelineQuery;
   return views.timeline('g', values).finally(() => views.close());
 }
@@ -152,6 +157,86 @@ describe('the timeline of a group', () => {
     ]);
   });
 
+  it('shows the absence of a static member as a pause after a failover', async () => {
+    const { group, from } = await settled({ instanceId: 'second' });
+    await group.run(5);
+    await group.stop(2, { memberEpoch: -2, instanceId: 'second' });
+    group.recorder = group.newRecorder();
+    await group.run(10);
+    expect(rowOf(await timelineOf(group, `from=${from}`))[1]).to.equal('5-15 pause open');
+    await group.join(2, { instanceId: 'second' });
+    await group.run(10, { lag: 0 });
+    expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
+      '0-5 active second',
+      '5-15 pause lowerBound',
+      '15-25 active second',
+    ]);
+  });
+
+  it('joins a missing topic and the crash that follows into one pause with both causes', async () => {
+    const { group, from } = await settled();
+    group.harness.topics.set('in', 0);
+    await group.run(20);
+    group.harness.topics.set('in', 6);
+    while (group.members.get(2)?.assigned.active.length === 0) await group.run(1);
+    const task = `0_${group.members.get(2)?.assigned.active[0]?.partitions[0]}`;
+    group.members.delete(2);
+    await group.run(60, { lag: 0 });
+    const [before, pause, after] = partsOf(await timelineOf(group, `from=${from}`), task);
+    expect(pause).to.include({ kind: 'pause', startMs: before?.endMs, endMs: after?.startMs });
+    expect(pause?.reasons[0]).to.match(/NotReady.*, and then orders-2-t1 missed its session/);
+  });
+
+  it('does not take a change during the read of the journal for a lost entry', async () => {
+    const { group, from } = await settled();
+    await group.run(5);
+    const timeline = await timelineOf(group, `from=${from}`, undefined, async () => {
+      if (group.members.has(2)) await group.stop(2);
+    });
+    expect(rowOf(timeline)).to.deep.equal(['0-5 active orders-2', '5-5 pause open']);
+  });
+
+  it('shows neither a pause nor a removal for a leave that was ignored', async () => {
+    const { group, from } = await settled({ instanceId: 'second' });
+    await group.run(5);
+    // Member 3 lends its connection to the leave of member 2.
+    group.members.set(3, group.members.get(2) ?? expect.fail());
+    await group.stop(3);
+    expect(group.entries.at(-1)?.because[0]).to.include('Ignored a leave');
+    await group.run(5);
+    const timeline = await timelineOf(group, `from=${from}`);
+    expect([rowOf(timeline), timeline.marks]).to.deep.equal([['0-10 active second'], []]);
+  });
+
+  it('covers each row of a random history exactly once, without unknown time', async () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const random = new SeededRandom(seed);
+      const { group } = await settled({ warmups: random.below(3) });
+      for (let step = 0; step < 12; step++) {
+        const [n, action] = [2 + random.below(2), random.below(3)];
+        const instanceId = n === 3 ? 'third' : null;
+        if (action === 0 || !group.members.has(n)) await group.join(n, { instanceId });
+        else if (action === 1) group.members.delete(n);
+        else await group.stop(n, { memberEpoch: instanceId ? -2 : -1, instanceId });
+        if (random.below(6) === 0) group.harness.topics.set('in', 0);
+        await group.run(1 + random.below(8), { lag: 0 });
+        group.harness.topics.set('in', 6);
+      }
+      await group.run(60, { lag: 0 });
+      for (const { task, parts } of (await timelineOf(group)).rows) {
+        const bars = parts.filter(({ kind }) => kind === 'active' || kind === 'pause');
+        const starts = [
+          ...bars.slice(1).map(({ startMs }) => startMs),
+          group.harness.clock.nowMs(),
+        ];
+        expect(
+          bars.map(({ endMs }) => endMs),
+          `seed ${seed}, task ${task}`,
+        ).to.deep.equal(starts);
+      }
+    }
+  });
+
   it('gives the threads of a process one mark', async () => {
     const { group, from } = await settled();
     for (const n of [3, 4]) await group.join(n, { processId: 'p3' });
@@ -164,7 +249,12 @@ describe('the timeline of a group', () => {
     await group.run(9, { lag: 0 });
     for (const event of group.entries.flatMap(({ events = [] }) => events))
       Reflect.deleteProperty(event, 'longestPauses');
-    expect(rowOf(await timelineOf(group, `from=${from}`))[1]).to.equal('50-50 pause lowerBound');
+    expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
+      '0-5 active orders-2',
+      '5-50 unknown',
+      '50-50 pause lowerBound',
+      '50-70 active orders-1',
+    ]);
   });
 
   it('shows pruned and lost entries as unknown, and an empty journal as a sentence', async () => {

@@ -23,6 +23,7 @@ import { withPauseLabels } from './pause-labels.ts';
 import { type TimelineQuery, timelineView } from './timeline.ts';
 
 const ENTRIES_MAX = 10_000;
+const REREADS_MAX = 2;
 const CACHED_GROUPS_MAX = 8;
 const CACHE_IDLE_MS = 60_000;
 
@@ -115,17 +116,21 @@ export class HistoryViews {
     );
   }
 
-  async timeline(groupId: string, query: TimelineQuery): Promise<Timeline> {
-    const { history, clock } = this.#dependencies;
+  async timeline(groupId: string, query: TimelineQuery, rereads = REREADS_MAX): Promise<Timeline> {
+    const { coordinator, history, settings, clock } = this.#dependencies;
+    const before = coordinator.view(groupId)?.group;
     // The pauses are read first, so that one which ends meanwhile is in either source or in both.
     const unrecorded = history.unrecordedPauses(groupId, clock.nowMs());
     const entries = await this.#read(groupId);
     const view = requireGroup(groupId, this.#dependencies);
+    // A change that the entries lack would look like a lost entry. A second read is much shorter.
+    if (view.group !== before && rereads > 0) return this.timeline(groupId, query, rereads - 1);
+    const { sessionTimeoutMs } = settings.group(groupId);
     const nowMs = clock.nowMs();
     const silentMs = await this.#slicer.run(absentMembers(view, this.#dependencies));
     const incompleteUntilMs = await this.#incompleteUntilMs(groupId, entries);
     const source = { group: view.group, entries, incompleteUntilMs, unrecorded, silentMs, nowMs };
-    return this.#slicer.run(timelineView(source, query));
+    return this.#slicer.run(timelineView({ ...source, sessionTimeoutMs }, query));
   }
 
   close(): void {
