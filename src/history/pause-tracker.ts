@@ -18,6 +18,7 @@ import type {
   MemberTransientState,
 } from '../../machines/model/transient-state.ts';
 import { sessionTimeoutOf } from '../../machines/state/session-timer.ts';
+import type { Work } from '../lib/time-slicer.ts';
 import {
   type Account,
   addGap,
@@ -201,14 +202,15 @@ export class PauseTracker {
   }
 
   /** Returns the single pauses whose final list the journal does not have yet. */
-  unrecorded(nowMs: number): readonly TaskPause[] {
-    const ended = this.#openAccounts().flatMap((account) => account.ended);
-    const open = this.#openTasks().map((paused) => taskPauseOf(paused, true));
-    return ended.concat(
-      open.map((pause) =>
-        this.#unowned.has(pause.task) ? { ...pause, endMs: Math.max(pause.endMs, nowMs) } : pause,
-      ),
-    );
+  *unrecorded(nowMs: number): Work<TaskPause[]> {
+    const pauses = this.#openAccounts().flatMap((account) => account.ended);
+    for (const paused of this.#openTasks()) {
+      const pause = taskPauseOf(paused, true);
+      const endMs = Math.max(pause.endMs, nowMs);
+      pauses.push(this.#unowned.has(pause.task) ? { ...pause, endMs } : pause);
+      yield;
+    }
+    return pauses;
   }
 
   #openAccounts(): readonly Account[] {

@@ -9,6 +9,7 @@ import type {
   UnwordedEntry,
 } from '../../actors/ports.ts';
 import type { JournalEvent, TaskPause } from '../../machines/explain/events.ts';
+import type { Work } from '../lib/time-slicer.ts';
 import { GroupHistory, withoutChange } from './group-history.ts';
 import type { InstanceFailures } from './instance-failures.ts';
 import type { MeasuredPause, PauseTotals } from './pause-tracker.ts';
@@ -75,8 +76,9 @@ export class HistoryRecorder implements JournalPort {
   }
 
   /** Returns the pauses of single tasks whose final list the journal does not have yet. */
-  unrecordedPauses(groupId: string, nowMs: number): readonly TaskPause[] {
-    return this.#groups.get(groupId)?.pauses.unrecorded(nowMs) ?? [];
+  *unrecordedPauses(groupId: string, nowMs: number): Work<TaskPause[]> {
+    const pauses = this.#groups.get(groupId)?.pauses;
+    return pauses === undefined ? [] : yield* pauses.unrecorded(nowMs);
   }
 
   failures(groupId: string): Pick<InstanceFailures, 'find'> | undefined {

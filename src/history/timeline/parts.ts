@@ -7,18 +7,14 @@
  */
 
 import type { JournalEntry } from '../../../actors/ports.ts';
-import type { TaskPause } from '../../../machines/explain/events.ts';
 import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
-import { formatDuration } from '../entry-text.ts';
-import { gapText } from '../pause-text.ts';
 import { taskHistory } from '../task-history.ts';
 import type { Span } from './ownership.ts';
-import { departureText, overlaps, type Survey } from './survey.ts';
+import { gapsOf, isOpen, mergeStops, pausePart } from './stops.ts';
+import { overlaps, type Survey } from './survey.ts';
 import type { Period, TimelinePart } from './types.ts';
 
 const SPANS_MAX = 100;
-/** A task can move again before it runs, so one pause can have several moves. */
-const MOVES_MAX = 5;
 const UNKNOWN = {
   before: 'The journal does not cover this time, or the streams group did not exist yet',
   lost: 'The journal lacks entries of this time, usually because Headgate crashed',
@@ -26,12 +22,6 @@ const UNKNOWN = {
   expired: 'The owner sent no heartbeat before its removal, so it may have stopped',
   unconfirmed: 'The task has yet to be seen running',
 };
-const NOT_READY = 'The group was NotReady, usually because of a missing or misconfigured topic';
-const UNMEASURED =
-  'Only the time without an owner is known. The whole pause was not recorded, or was not among the longest of its rebalance';
-
-/** An unbroken time in which a task did not run. A gap is a time without a running owner. */
-type Stop = { startMs: number; endMs: number; measured: TaskPause[]; gaps: Span[] };
 
 export function* partsOf(
   task: string,
@@ -96,93 +86,6 @@ export function* partsOf(
     },
   );
   return inPeriod([...covers, ...bars.flat()]).sort((a, b) => a.startMs - b.startMs);
-}
-
-/** Only the tracker knows that a pause still lasts. A stored list can predate a failover. */
-function isOpen(pause: TaskPause, { unrecorded }: Survey): boolean {
-  return pause.isOpen === true && unrecorded.includes(pause);
-}
-
-/** A static member keeps its tasks when it shuts down, so an active span can have gaps too. */
-function gapsOf(span: Span, { absences }: Survey): Span[] {
-  if (span.kind !== 'active') return span.kind === 'unowned' ? [span] : [];
-  return (absences.get(span.member?.memberId ?? null) ?? [])
-    .filter(({ leave }) => leave.atMs >= span.startMs && leave.atMs <= span.endMs)
-    .map(({ leave, rejoin }) => ({
-      ...span,
-      startMs: leave.atMs,
-      causes: [leave],
-      ...(rejoin && rejoin.atMs < span.endMs && { endMs: rejoin.atMs, endedBy: rejoin }),
-    }));
-}
-
-function mergeStops(periods: readonly (TaskPause | Span)[]): Stop[] {
-  const stops: Stop[] = [];
-  for (const period of periods.toSorted((a, b) => a.startMs - b.startMs)) {
-    const { startMs, endMs } = period;
-    if (startMs > (stops.at(-1)?.endMs ?? -Infinity))
-      stops.push({ startMs, endMs: startMs, measured: [], gaps: [] });
-    const stop = stops.at(-1) as Stop;
-    stop.endMs = Math.max(stop.endMs, endMs);
-    if ('task' in period) stop.measured.push(period);
-    else stop.gaps.push(period);
-  }
-  return stops;
-}
-
-/** Says why a task stopped, and how a later owner left before the task ran again. */
-function causeOf(task: string, gaps: readonly Span[]): string {
-  const [first] = gaps;
-  if (first === undefined) return 'The journal does not show the cause';
-  const departureOf = ({ causes: [release], member }: Span): string | undefined =>
-    release && departureText(release, member?.memberId ?? null);
-  const move = first.endedBy?.events
-    ?.filter((event) => event.type === 'tasksMoved')
-    .find(({ tasks }) => tasks.includes(task));
-  const revocation = first.causes[0]?.state === 'NotReady' ? NOT_READY : move?.cause;
-  const cause = departureOf(first) ?? revocation ?? 'The task was revoked';
-  // The removal of an absent static member is not a second departure.
-  const later = gaps.find(
-    (gap) => gap !== first && gap.causes[0] !== first.endedBy && departureOf(gap),
-  );
-  return later ? `${cause}, and then ${departureOf(later)}` : cause;
-}
-
-function pausePart(
-  task: string,
-  { startMs, endMs, measured, gaps }: Stop,
-  survey: Survey,
-): TimelinePart {
-  const last = gaps.at(-1);
-  const lasts =
-    measured.some((pause) => isOpen(pause, survey)) ||
-    (last !== undefined && last.endedBy === undefined);
-  const restorationMs = endMs - Math.max(startMs, last?.endMs ?? endMs);
-  const gap = measured.findLast((pause) => pause.gap)?.gap;
-  const isMeasured = measured.length > 0;
-  const isPartial = !isMeasured || gap !== undefined;
-  const estimate = measured.some(({ isEstimate }) => isEstimate) ? 'estimate' : undefined;
-  const reasons = [
-    causeOf(task, gaps),
-    ...(startMs < (gaps[0]?.startMs ?? 0)
-      ? ["The pause counts from the owner's last sign of life"]
-      : []),
-    ...taskHistory(
-      [...new Set(gaps.slice(-MOVES_MAX).flatMap(({ endedBy }) => endedBy ?? []))],
-      task,
-    )
-      .filter(({ kind }) => kind === 'moved' || kind === 'assigned')
-      .map(({ text }) => text),
-    ...(restorationMs > 0
-      ? [
-          `Opening and restoring the task took ${lasts ? 'at least' : 'about'} ${formatDuration(restorationMs)}`,
-        ]
-      : []),
-    ...(gap === undefined ? [] : [`The pause can be longer: ${gapText(gap)}`]),
-    ...(isMeasured ? [] : [UNMEASURED]),
-  ];
-  const accuracy = lasts ? 'open' : isPartial ? 'lowerBound' : estimate;
-  return { kind: 'pause', startMs, endMs, accuracy, reasons };
 }
 
 function stepsOf(entries: readonly JournalEntry[], task: string): string[] {

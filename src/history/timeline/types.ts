@@ -7,8 +7,11 @@ export type TimelinePart = Period & {
   readonly kind: 'active' | 'warmup' | 'pause' | 'unknown';
   /** The process that had the active task or its warm-up. */
   readonly process?: string;
-  /** Absent if both times were observed. An `open` pause has yet to end. */
-  readonly accuracy?: 'estimate' | 'lowerBound' | 'open' | undefined;
+  /**
+   * Absent if both times were observed. A `lowerBound` lacks only the client's time to close and open
+   * the task, while an `incomplete` pause can lack a whole restoration. An `open` pause has yet to end.
+   */
+  readonly accuracy?: 'estimate' | 'lowerBound' | 'incomplete' | 'open' | undefined;
   /** Sentences. The first of a pause is its cause, which tasks that paused together share. */
   readonly reasons: readonly string[];
 };

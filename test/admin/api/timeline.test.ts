@@ -111,7 +111,7 @@ describe('the timeline of a group', () => {
     ]);
     group.recorder = group.newRecorder();
     const [, pause] = partsOf(await timelineOf(group, `from=${from}`));
-    expect(pause).to.include({ startMs: from + 5_000, accuracy: 'lowerBound' });
+    expect(pause).to.include({ startMs: from + 5_000, accuracy: 'incomplete' });
     expect(pause?.reasons.at(-1)).to.include('Headgate restarted or failed over');
   });
 
@@ -168,7 +168,7 @@ describe('the timeline of a group', () => {
     await group.run(10, { lag: 0 });
     expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
       '0-5 active second',
-      '5-15 pause lowerBound',
+      '5-15 pause incomplete',
       '15-25 active second',
     ]);
   });
@@ -252,7 +252,7 @@ describe('the timeline of a group', () => {
     expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
       '0-5 active orders-2',
       '5-50 unknown',
-      '50-50 pause lowerBound',
+      '50-50 pause incomplete',
       '50-70 active orders-1',
     ]);
   });

@@ -120,7 +120,7 @@ export class HistoryViews {
     const { coordinator, history, settings, clock } = this.#dependencies;
     const before = coordinator.view(groupId)?.group;
     // The pauses are read first, so that one which ends meanwhile is in either source or in both.
-    const unrecorded = history.unrecordedPauses(groupId, clock.nowMs());
+    const unrecorded = await this.#slicer.run(history.unrecordedPauses(groupId, clock.nowMs()));
     const entries = await this.#read(groupId);
     const view = requireGroup(groupId, this.#dependencies);
     // A change that the entries lack would look like a lost entry. A second read is much shorter.

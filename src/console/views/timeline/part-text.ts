@@ -3,7 +3,6 @@ import { formatDuration } from '../../lib/format.ts';
 
 /** Most of a shorter pause is the client's own work, which Headgate does not see. */
 const NOTABLE_PAUSE_MS = 1_000;
-const QUALIFIERS = { estimate: 'about ', lowerBound: 'at least ', open: 'at least ' };
 
 export const MARK_SYMBOLS: Readonly<Record<TimelineMark['kind'], string>> = {
   join: '▲',
@@ -14,13 +13,24 @@ export const MARK_SYMBOLS: Readonly<Record<TimelineMark['kind'], string>> = {
 /** Identifies a part within its row. */
 export const idOf = ({ kind, startMs }: TimelinePart): string => `${kind}-${startMs}`;
 
+/** Finds a part by its id. Its start can have moved since, as that of an unknown part in a live period does. */
+export function findPart(parts: readonly TimelinePart[], id: string): TimelinePart | undefined {
+  const [kind, startMs] = id.split('-');
+  const hasMoved = (part: TimelinePart): boolean =>
+    part.kind === kind &&
+    part.endMs > Number(startMs) &&
+    (kind === 'unknown' || part.startMs <= Number(startMs));
+  return parts.find((part) => idOf(part) === id) ?? parts.find(hasMoved);
+}
+
 export const durationOf = ({ startMs, endMs }: TimelinePart): number => endMs - startMs;
 
 export const isNotablePause = (part: TimelinePart): boolean =>
   part.kind === 'pause' && durationOf(part) >= NOTABLE_PAUSE_MS;
 
 export function durationText(part: TimelinePart): string {
-  return `${part.accuracy ? QUALIFIERS[part.accuracy] : ''}${formatDuration(durationOf(part))}`;
+  const qualifier = part.accuracy === 'estimate' ? 'about ' : 'at least ';
+  return `${part.accuracy ? qualifier : ''}${formatDuration(durationOf(part))}`;
 }
 
 export function titleOf(part: TimelinePart): string {

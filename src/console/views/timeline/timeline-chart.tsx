@@ -52,17 +52,18 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
     document.querySelector('.bar[aria-pressed=true]')?.scrollIntoView({ block: 'nearest' });
   }, [task, part, width]);
 
-  function bar(task: string, part: TimelinePart, index: number): JSX.Element {
+  function bar(task: string, part: TimelinePart, row: readonly TimelinePart[]): JSX.Element {
     const { kind, process = '', accuracy = '' } = part;
     const [left, right] = [xOf(part.startMs), xOf(part.endMs)];
     const labels = { active: process, warmup: '', pause: durationText(part), unknown: 'unknown' };
     const brief = kind === 'pause' && !isNotablePause(part) ? 'brief' : '';
+    const fades = row.some((each) => each.accuracy === 'incomplete' && each.endMs === part.startMs);
     const title = escapeLine(`${task}: ${titleOf(part)}, from ${formatTime(part.startMs)}`);
     return (
       <button
-        key={index}
+        key={`${kind === 'unknown' ? row.indexOf(part) : idOf(part)} ${process}`}
         type="button"
-        class={`bar bar-${kind} ${accuracy} ${brief} shade-${processes.indexOf(process) % SHADES}`}
+        class={`bar bar-${kind} ${accuracy} ${brief} ${fades ? 'fades' : ''} shade-${processes.indexOf(process) % SHADES}`}
         style={{ left: `${left}px`, width: `${right - left}px` }}
         title={title}
         aria-label={title}
@@ -101,9 +102,7 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
         return (
           <div key={task} class="lane">
             <Id>{task}</Id>
-            <div class="track">
-              {width > 0 && parts.map((part, index) => bar(task, part, index))}
-            </div>
+            <div class="track">{width > 0 && parts.map((part) => bar(task, part, parts))}</div>
             <span class={longest && isNotablePause(longest) ? 'notable' : 'muted'}>
               {longest ? durationText(longest) : '–'}
             </span>

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { useRef } from 'preact/hooks';
 import type { Timeline, TimelinePart } from '../../../history/timeline/types.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
@@ -15,7 +16,7 @@ import type { ViewProps } from '../view-props.ts';
 import {
   durationOf,
   durationText,
-  idOf,
+  findPart,
   isNotablePause,
   MARK_SYMBOLS,
   titleOf,
@@ -29,17 +30,22 @@ const KEYS = {
   'pause brief': 'Change of owner',
   pause: 'Pause',
   'pause estimate': 'Estimated pause',
+  'active fades': 'Start not observed',
   unknown: 'Unknown',
 };
 const CAUSES_MAX = 5;
 
 export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
-  const { from, to, minutes, rebalance, page, task = '', part } = useRoute().parameters;
+  const { from, to, minutes, rebalance, page, task = '', part = '' } = useRoute().parameters;
   const resource = useResource('timeline', { group: groupId, from, to, minutes, rebalance, page });
-  const selected = resource.data?.rows
-    .find((row) => row.task === task)
-    ?.parts.find((each) => idOf(each) === part);
-  const pager = usePage('page', resource.data?.taskCount ?? 0);
+  const selected = findPart(
+    resource.data?.rows.find((row) => row.task === task)?.parts ?? [],
+    part,
+  );
+  // The pager stays while a page loads, so that it keeps the focus.
+  const taskCount = useRef(0);
+  taskCount.current = resource.data?.taskCount ?? taskCount.current;
+  const pager = usePage('page', taskCount.current);
   const current = from ?? to ?? rebalance ?? minutes ?? '15';
   const periods = (
     <nav class="segments" aria-label="Period">
@@ -65,12 +71,12 @@ export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
               <>
                 <Causes timeline={timeline} />
                 <TimelineChart timeline={timeline} selected={selected} />
-                <Pager page={pager} />
-                <Events timeline={timeline} />
               </>
             )
           }
         </Loaded>
+        <Pager page={pager} />
+        {resource.data && !resource.data.notice && <Events timeline={resource.data} />}
       </Card>
       {selected && <PartDetails task={task} part={selected} />}
     </>
@@ -81,6 +87,9 @@ export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
 function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline }): JSX.Element {
   const pauses = rows.flatMap(({ task, parts }) =>
     parts.filter(isNotablePause).map((part) => ({ ...part, task })),
+  );
+  const isPartial = rows.some(({ parts }) =>
+    parts.some(({ kind, accuracy }) => kind === 'unknown' || accuracy === 'incomplete'),
   );
   const causes = Map.groupBy(
     pauses.sort((a, b) => durationOf(b) - durationOf(a)),
@@ -104,6 +113,7 @@ function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline
           </p>
         );
       })}
+      {isPartial && <p class="muted">Part of this period is unknown, and can hide a pause.</p>}
       {causes.size > CAUSES_MAX && <p class="muted">Shorter pauses have other causes.</p>}
     </section>
   );
@@ -156,7 +166,10 @@ function PartDetails({
   readonly task: string;
   readonly part: TimelinePart;
 }): JSX.Element {
-  const close = (): void => setParameters({ task: undefined, part: undefined });
+  const close = (): void => {
+    document.querySelector<HTMLElement>('.bar[aria-pressed=true]')?.focus();
+    setParameters({ task: undefined, part: undefined });
+  };
   useShortcut('Escape', close);
   const marginMs = Math.max(5_000, Math.round(durationOf(part) / 2));
   const zoom = {
@@ -164,6 +177,7 @@ function PartDetails({
     to: part.endMs + marginMs,
     rebalance: undefined,
     minutes: undefined,
+    page: undefined,
   };
   return (
     <section class="card padded lines part-details" aria-label="Selected part" aria-live="polite">
