@@ -2,10 +2,13 @@ import { setMaxListeners } from 'node:events';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { findSecurityError } from '../security/client/errors.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../wire/apis.ts';
-import { findCoordinators } from '../wire/find-coordinators.ts';
+import { findCoordinators, lookupAdvice } from '../wire/find-coordinators.ts';
 import { ClientError, firstEntry, throwIfError } from './client-error.ts';
 import { ClientConnection, type ConnectionOptions } from './connection.ts';
 import { type RetryOptions, retry } from './retry.ts';
+
+/** Kafka's text for COORDINATOR_NOT_AVAILABLE, which only repeats the error's name. */
+const GENERIC_LOOKUP_MESSAGE = 'The coordinator is not available.';
 
 export type ClusterOptions = Omit<ConnectionOptions, 'signal'> & RetryOptions;
 
@@ -132,7 +135,14 @@ export class ClusterClient {
       connection.request('FindCoordinator', body),
     );
     const coordinator = firstEntry(results, 'FindCoordinator');
-    throwIfError(coordinator, `${action} at ${formatHostPort(connection.address)}`);
+    const { errorCode, errorMessage } = coordinator;
+    // A gateway that cannot offer the coordinator gives its own reason, which the advice must not hide.
+    const hasReason = errorMessage && errorMessage !== GENERIC_LOOKUP_MESSAGE;
+    const advice = hasReason ? undefined : lookupAdvice('group', errorCode);
+    throwIfError(
+      { errorCode, errorMessage: advice ?? errorMessage },
+      `${action} at ${formatHostPort(connection.address)}`,
+    );
     return { nodeId: coordinator.nodeId, host: coordinator.host, port: coordinator.port };
   }
 }

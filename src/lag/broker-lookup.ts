@@ -6,7 +6,7 @@ import { LookupCache } from '../upstream/lookup-cache.ts';
 import type { UpstreamPool } from '../upstream/pool.ts';
 import { formatErrorCode } from '../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
-import { findCoordinators } from '../wire/find-coordinators.ts';
+import { findCoordinators, lookupAdvice } from '../wire/find-coordinators.ts';
 import { Batcher } from './batcher.ts';
 import { PARTITIONS_PER_REQUEST, TIMEOUT_MS } from './broker-offsets.ts';
 import type { Unknown } from './ports.ts';
@@ -45,7 +45,11 @@ export class BrokerLookup<T> {
       const results = new Map<string, T | Unknown>();
       for (const { name, errorCode, value } of entries) {
         if (errorCode === ERROR_CODES.NONE) this.#found.set(name, value);
-        results.set(name, errorCode === ERROR_CODES.NONE ? value : this.failed(name, errorCode));
+        const advice = kind === 'group' ? lookupAdvice(kind, errorCode) : undefined;
+        results.set(
+          name,
+          errorCode === ERROR_CODES.NONE ? value : this.failed(name, errorCode, advice),
+        );
       }
       return (name) => results.get(name) ?? { reason: `the cluster omitted ${kind} ${name}` };
     });
@@ -64,12 +68,14 @@ export class BrokerLookup<T> {
   }
 
   /** Records an error that a broker returned for the group or topic, and words it. */
-  failed(name: string, errorCode: number): Unknown {
+  failed(name: string, errorCode: number, advice?: string): Unknown {
     const subject = `${this.#kind} ${name}`;
     const code = formatErrorCode(errorCode);
     this.forget(name);
     if (!code.endsWith('_AUTHORIZATION_FAILED'))
-      return { reason: `the cluster returned ${code} for ${subject}` };
+      return {
+        reason: `the cluster returned ${code} for ${subject}${advice ? `. ${advice}` : ''}`,
+      };
     const denial = { reason: `Headgate lacks the DESCRIBE permission on ${subject} (${code})` };
     this.#denied.set(name, denial);
     return denial;

@@ -2,7 +2,7 @@ import type { Clock } from '../../actors/ports.ts';
 import type { ApiName, RequestInput, ResponseInput, ResponseOf } from '../wire/apis.ts';
 import { collectErrorCodes } from '../wire/collect-error-codes.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
-import { findCoordinators } from '../wire/find-coordinators.ts';
+import { findCoordinators, lookupAdvice } from '../wire/find-coordinators.ts';
 import { highestCommonVersion } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
 import type { RequestOptions, UpstreamConnection } from './connection.ts';
@@ -201,9 +201,10 @@ export class UpstreamClient {
       const isDenied =
         code === ERROR_CODES.GROUP_AUTHORIZATION_FAILED ||
         code === ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+      const advice = lookupAdvice(kind, code);
       throw new UpstreamError(
         isDenied ? 'forbidden' : 'rejected',
-        `Cannot find the upstream coordinator of ${kind} "${key}": ${formatErrorCode(code)}`,
+        `Cannot find the upstream coordinator of ${kind} "${key}": ${formatErrorCode(code)}${advice ? `. ${advice}` : ''}`,
       );
     }
     await this.#clusterMap.addNodes([coordinator]);

@@ -97,6 +97,20 @@ describe('AdminClient', () => {
     expect(first.requests('FindCoordinator')).to.have.length(3);
   });
 
+  for (const [errorMessage, expected] of [
+    [null, 'offsets.topic.replication.factor'],
+    ['The coordinator is not available.', 'offsets.topic.replication.factor'],
+    ['The gateway has no port for the coordinator', 'has no port'],
+  ] as const) {
+    it(`explains a missing coordinator whose error message is ${JSON.stringify(errorMessage)}`, async () => {
+      const coordinators = [
+        { key: 'g', errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE, errorMessage },
+      ];
+      first.on('FindCoordinator', () => ({ coordinators }));
+      expect(String(await rejectionOf(client.describe('g')))).to.contain(expected);
+    });
+  }
+
   it('stops retrying at the time limit and does not retry other errors', async () => {
     let error: WireErrorName = 'COORDINATOR_NOT_AVAILABLE';
     second.on('StreamsGroupDescribe', ({ groupIds }) => ({

@@ -135,6 +135,14 @@ describe('UpstreamOffsets', () => {
     ]);
   });
 
+  it('says what to check if the brokers name no coordinator', async () => {
+    await open();
+    const coordinators = [{ key: 'g', errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE }];
+    for (const broker of cluster.brokers) broker.on('FindCoordinator', () => ({ coordinators }));
+    const [offset] = await source.committedOffsets('g', 'in', [0]);
+    expect(offset).to.have.property('reason').that.contains('offsets.topic.replication.factor');
+  });
+
   it('follows a leader that moves within one read', async () => {
     await open();
     await source.logOffsets('end', 'in', [0, 1]);

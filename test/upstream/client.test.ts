@@ -142,6 +142,18 @@ describe('UpstreamClient', () => {
       expect(await rejectionOf(deleteGroup())).to.include({ fault: 'forbidden' });
     });
 
+    it('says what to check if the brokers name no coordinator', async () => {
+      const coordinators = [{ key: 'g', errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE }];
+      for (const broker of cluster.brokers) broker.on('FindCoordinator', () => ({ coordinators }));
+      expect(String(await rejectionOf(deleteGroup()))).to.match(
+        /COORDINATOR_NOT_AVAILABLE.*offsets.topic.replication.factor/,
+      );
+      const lookup = upstream.withTransactionCoordinator('g', async () => {});
+      expect(String(await rejectionOf(lookup))).to.contain(
+        'transaction.state.log.replication.factor',
+      );
+    });
+
     it('holds requests for the throttle time', async () => {
       cluster.broker(1).on('DeleteGroups', () => ({ throttleTimeMs: 777 }));
       await deleteGroup();

@@ -1,7 +1,7 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
 import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { COORDINATOR_KEY_TYPES } from '../../wire/find-coordinators.ts';
+import { MISSING_COORDINATOR_ADVICE } from '../../wire/find-coordinators.ts';
 
 /**
  * The warning is logged once lookups have failed for this long. A shorter failure is normal while a
@@ -10,12 +10,6 @@ import { COORDINATOR_KEY_TYPES } from '../../wire/find-coordinators.ts';
 const WARN_AFTER_MS = 15_000;
 /** Clients retry about once a second, so errors that are further apart than this are unrelated. */
 const GAP_MAX_MS = 10_000;
-const WARNINGS: Readonly<Record<number, string>> = {
-  [COORDINATOR_KEY_TYPES.group]:
-    'The brokers name no group coordinator. Check that their offsets.topic.replication.factor does not exceed the number of brokers, and that every partition of __consumer_offsets has a leader',
-  [COORDINATOR_KEY_TYPES.transaction]:
-    'The brokers name no transaction coordinator. Check that their transaction.state.log.replication.factor does not exceed the number of brokers, and that every partition of __transaction_state has a leader',
-};
 
 type LookupObserver = (keyType: number, key: string, errorCode: number) => void;
 
@@ -28,7 +22,7 @@ export function missingCoordinatorWarning(log: Log, clock: Clock): LookupObserve
   const warnings = rateLimitedWarnings(log, clock);
   const outages = new Map<number, { key: string; sinceMs: number; lastMs: number }>();
   return (keyType, key, errorCode) => {
-    const text = WARNINGS[keyType];
+    const text = MISSING_COORDINATOR_ADVICE[keyType];
     const nowMs = clock.monotonicMs();
     const last = outages.get(keyType);
     const outage = last && nowMs - last.lastMs <= GAP_MAX_MS ? last : { key, sinceMs: nowMs };

@@ -6,7 +6,11 @@ import type { TopicPartition } from '../../upstream/client.ts';
 import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { type CoordinatorKind, findCoordinators } from '../../wire/find-coordinators.ts';
+import {
+  type CoordinatorKind,
+  findCoordinators,
+  lookupAdvice,
+} from '../../wire/find-coordinators.ts';
 import { StoreError, singleLineMessage } from '../store-error.ts';
 import { type Brokers, FIND_COORDINATOR_VERSION } from './brokers.ts';
 import { type StoreNames, storeNames } from './format.ts';
@@ -193,7 +197,7 @@ export class StoreClient {
       this.brokers.request('any', 'FindCoordinator', body),
     );
     invariant(coordinator !== undefined, 'a lookup that is not batched has a result for each key');
-    checkErrorCode(coordinator.errorCode, acl);
+    checkErrorCode(coordinator.errorCode, acl, lookupAdvice(kind, coordinator.errorCode));
     return coordinator.nodeId;
   }
 

@@ -44,6 +44,19 @@ describe('the Kafka store', () => {
     ]);
   });
 
+  it('says what to check if the brokers name no transaction coordinator', async () => {
+    const instance = new KafkaInstance(kafka);
+    const failLookups = (): void =>
+      instance.interceptNext('FindCoordinator', async (send) => {
+        failLookups();
+        return { ...(await send()), errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE };
+      });
+    failLookups();
+    expect(String(await rejectionOf(instance.open()))).to.contain(
+      'transaction.state.log.replication.factor',
+    );
+  });
+
   describe('refuses to open, and changes nothing, with', () => {
     const putClaim = (value: Buffer | null) => () =>
       kafka.partition(STATE_TOPIC, 0).commit(CLAIM_KEY, value);
