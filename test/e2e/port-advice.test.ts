@@ -1,13 +1,10 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
 import { expect } from 'chai';
+import { createClone, spawnInClone } from '../support/clone.ts';
 import { extended } from '../support/extended.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
-import { projectRoot } from '../support/oracle.ts';
 
 const DATA_DIR = "Jo's $data";
 const SECRET = 'a-secret-for-this-test';
@@ -22,15 +19,7 @@ describe('the advice for a port that is in use', function () {
   before(async () => {
     for (const server of occupants) await once(server.listen(0, '127.0.0.1'), 'listening');
     ports = occupants.map((server) => (server.address() as AddressInfo).port);
-    // The folder is a clone whose `npm start` skips the build, with `headgate` linked into bin/.
-    folder = await mkdtemp(join(tmpdir(), 'headgate-ports-'));
-    const { name, scripts } = JSON.parse(await readFile(join(projectRoot, 'package.json'), 'utf8'));
-    const manifest = { name, scripts: { start: scripts.start } };
-    await writeFile(join(folder, 'package.json'), JSON.stringify(manifest));
-    await symlink(join(projectRoot, 'dist'), join(folder, 'dist'));
-    await mkdir(join(folder, 'bin'));
-    await symlink('../dist/src/main.js', join(folder, 'bin/headgate'));
-    await chmod(join(folder, 'bin/headgate'), 0o755);
+    folder = await createClone();
   });
 
   after(async () => {
@@ -40,9 +29,7 @@ describe('the advice for a port that is in use', function () {
 
   /** Runs a shell command until it fails or its server is ready, and returns its standard error. */
   async function run(command: string): Promise<string> {
-    const PATH = `${join(folder, 'bin')}${delimiter}${process.env['PATH']}`;
-    const env = { PATH, HOME: folder, npm_config_update_notifier: 'false' };
-    const child = spawn('sh', ['-c', `exec env ${command}`], { cwd: folder, env, timeout: 25_000 });
+    const child = spawnInClone(folder, command);
     let errors = '';
     child.stdout.resume();
     child.stderr.on('data', (chunk) => {
