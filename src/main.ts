@@ -7,6 +7,7 @@ import { runCommand } from './cli/run-command.ts';
 import { promptPassword } from './cli/users/prompt-password.ts';
 import { systemClock } from './lib/clock.ts';
 import { limitHeapGrowth } from './lib/limit-heap-growth.ts';
+import { onStopSignal } from './lib/on-stop-signal.ts';
 import { tolerateClosedPipes } from './lib/tolerate-closed-pipes.ts';
 import { createLogger } from './observe/logger.ts';
 
@@ -61,11 +62,7 @@ const code = await runCommand(process.argv.slice(2), {
   // The server is half of the code, so the other commands start faster without it.
   startCoordinator: async (...args) =>
     (await import('./app/coordinator.ts')).startCoordinator(...args),
-  onStop: (listener) => {
-    process.on('SIGINT', listener);
-    process.on('SIGTERM', listener);
-    process.on('SIGHUP', listener);
-  },
+  onStop: onStopSignal,
   after: systemClock.after,
   exit: (exitCode) => process.exit(exitCode),
 });

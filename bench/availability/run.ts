@@ -5,6 +5,7 @@ import { availableParallelism } from 'node:os';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { onStopSignal } from '../../src/lib/on-stop-signal.ts';
 import { mainFile } from '../../test/support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { type Release, releasedMainFile } from '../../test/support/released-build.ts';
@@ -151,14 +152,12 @@ async function main(): Promise<number> {
   if (flags.summary) console.error(formatIntroduction(options));
 
   const testbed = new Testbed(options);
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-    process.on(signal, () => {
-      if (testbed.isInterrupted) process.exit(1);
-      testbed.isInterrupted = true;
-      // A summary of an unfinished operation would mislead.
-      if (flags.summary) void testbed.scriptEnded().then(() => process.exit(1));
-    });
-  }
+  onStopSignal(() => {
+    if (testbed.isInterrupted) process.exit(1);
+    testbed.isInterrupted = true;
+    // A summary of an unfinished operation would mislead.
+    if (flags.summary) void testbed.scriptEnded().then(() => process.exit(1));
+  });
   const { records, valueBytes, restoreRate, restS } = options;
   const run = {
     machine: describeMachine(),
