@@ -135,6 +135,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
     'src/topology-view/diff.ts',
     'src/lib/escape.ts',
     'src/lib/format.ts',
+    'src/lib/gateway-flags.ts',
     'src/lib/member-state-labels.ts',
     'src/topology-view/render/labels.ts',
     'machines/explain/events.ts',

@@ -69,9 +69,13 @@ async function handleHandBack(
 
 function requireMigrations(groupId: string, { migrations }: AdminDependencies): MigrationAdmin {
   if (migrations === undefined)
-    throw new HttpError(409, 'Only a gateway migrates groups. Start Headgate with --upstream.', {
-      code: 'notGateway',
-    });
+    throw new HttpError(
+      409,
+      'Only a gateway migrates groups. Start Headgate with --upstream and a new --data-dir.',
+      {
+        code: 'notGateway',
+      },
+    );
   if (Buffer.byteLength(groupId) > STRING_BYTES_MAX)
     throw new HttpError(400, `A group id has at most ${STRING_BYTES_MAX} bytes`);
   return migrations;

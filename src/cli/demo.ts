@@ -21,6 +21,7 @@ import {
 import { fetchRebalances, formatRebalances } from './groups/why-summary.ts';
 import { formatTable } from './output/table.ts';
 import { pause } from './pause.ts';
+import { programCommand } from './shell-command.ts';
 import { stopSignal } from './stop-signal.ts';
 
 const CLIENT_ID = 'headgate-demo';
@@ -104,7 +105,13 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
     };
     try {
       const scenario = await runScenario(connect, { address, adminAddress }, io);
-      if (keep !== true) return;
+      const program = programCommand(io.environment);
+      if (keep !== true) {
+        io.out(
+          `\nTo watch drains and crashes in the console, and cause your own in its sandbox, run:\n  ${program} demo --keep\n`,
+        );
+        return;
+      }
       const signal = stopSignal(io);
       const connection = await connect(CLIENT_ID);
       await describeTopology(connection, { groupId: GROUP, memberId: 'gamma' }, [
@@ -116,7 +123,7 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
       clients.push(stateful);
       await withAdmin(address, (admin) => sandbox.open(address, admin));
       clock.replay((skippedMs) => records.replayUntil(skippedMs / TICK_MS));
-      io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask));
+      io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask, program));
       await keepAlive(scenario.members, { stateful, sandbox, records }, signal, io);
     } finally {
       await sandbox.close();
@@ -153,7 +160,7 @@ async function runScenario(
   await reconcile(others);
   io.out(`\nalpha left:\n${tasksTable(others)}`);
   const rebalances = (await fetchRebalances(adminAddress, GROUP)) ?? [];
-  io.out(`\nRebalances (headgate groups why ${GROUP}):\n\n${formatRebalances(rebalances)}`);
+  io.out(`\nRebalances (as "groups why" lists them):\n\n${formatRebalances(rebalances)}`);
   return { members: others, movedTask };
 }
 
@@ -182,17 +189,21 @@ async function keepAlive(
 }
 
 /** @param task A task that moved between members, so that its journal is worth reading. */
-function formatSuggestions({ address, adminAddress }: Addresses, task: string): string {
+function formatSuggestions(
+  { address, adminAddress }: Addresses,
+  task: string,
+  program: string,
+): string {
   const admin = `--admin ${formatHostPort(adminAddress)}`;
   const consoleUrl = `http://${formatHostPort(adminAddress)}/console/`;
   const view = (name: string) => `${consoleUrl}#/groups/${STATEFUL_GROUP}/${name}`;
   const lines = [
     '',
     'The group keeps running until you press Ctrl-C. Try these in another terminal:',
-    `  headgate groups members ${GROUP} --bootstrap ${formatHostPort(address)} ${admin}`,
-    `  headgate groups why ${GROUP} --task ${task} ${admin}`,
-    `  headgate assign --group ${GROUP} --add-member ${admin}`,
-    `  headgate groups lag ${GROUP} ${admin}`,
+    `  ${program} groups members ${GROUP} --bootstrap ${formatHostPort(address)} ${admin}`,
+    `  ${program} groups why ${GROUP} --task ${task} ${admin}`,
+    `  ${program} assign --group ${GROUP} --add-member ${admin}`,
+    `  ${program} groups lag ${GROUP} ${admin}`,
     '',
     `Records are simulated, starting ${PAST_MINUTES} minutes ago. Task 0_${STALLED_PARTITION} is stalled, and resumes in 2 minutes:`,
     `  ${consoleUrl}#/groups/${GROUP}/lag`,

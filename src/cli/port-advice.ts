@@ -1,5 +1,4 @@
 import { createServer } from 'node:net';
-import { basename, delimiter, dirname } from 'node:path';
 import type { Config } from '../config/config.ts';
 import { type SettingName, settingsByName } from '../config/definitions.ts';
 import { isSecret } from '../config/parse-entry.ts';
@@ -7,6 +6,7 @@ import { escapeLine } from '../lib/escape.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import type { ConfigFlags } from './load-config.ts';
+import { isNpmStart, quoteForShell, serveCommand } from './shell-command.ts';
 
 type Environment = CommandIo['environment'];
 
@@ -67,23 +67,6 @@ export async function withPortAdvice(
   );
 }
 
-/** Whether `npm start` runs this process in a clone, where `headgate` may not be installed. */
-export function isNpmStart(environment: Environment): boolean {
-  return (
-    environment['npm_lifecycle_event'] === 'start' && environment['npm_package_name'] === 'headgate'
-  );
-}
-
-function serveCommand(environment: Environment): string {
-  if (isNpmStart(environment)) return 'npm start --';
-  const program = process.argv[1] ?? '';
-  // Ignore the PATH under npm and npx, which add folders that the user's shell does not search.
-  const isOnPath =
-    environment['npm_lifecycle_event'] === undefined &&
-    environment['PATH']?.split(delimiter).includes(dirname(program));
-  return `${isOnPath ? basename(program) : `node ${quoteForShell(program)}`} serve`;
-}
-
 /**
  * Whether a `--set` assignment may contain a secret. An unknown setting counts as secret, because
  * it may be one of a Kafka broker's password settings, which Headgate ignores. So does a URL, which
@@ -103,10 +86,6 @@ function formatFlags(flags: ConfigFlags): string {
       return [value].flat().map((text) => `${flag} ${quoteForShell(text)}`);
     })
     .join(' ');
-}
-
-function quoteForShell(word: string): string {
-  return /^[\w./:,=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
 }
 
 /**

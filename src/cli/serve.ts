@@ -1,10 +1,12 @@
 import type { Config } from '../config/config.ts';
+import { GATEWAY_FLAGS } from '../lib/gateway-flags.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { VERSION } from '../lib/version.ts';
 import { storeNames } from '../store/kafka/format.ts';
 import type { CommandIo, CoordinatorHandle } from './command-io.ts';
 import { type ConfigFlags, loadConfig } from './load-config.ts';
-import { isNpmStart, withPortAdvice } from './port-advice.ts';
+import { withPortAdvice } from './port-advice.ts';
+import { programCommand, serveCommand } from './shell-command.ts';
 import { stopSignal, waitForAbort } from './stop-signal.ts';
 
 /** The time allowed for closing resources after `stop.timeout.ms`, before a forced exit. */
@@ -41,8 +43,7 @@ export async function serve(flags: ConfigFlags, io: CommandIo): Promise<void> {
     try {
       io.out(`Headgate ready on ${formatHostPort(coordinator.address)}\n`);
       log.info(readyLogFields(config, coordinator), 'Ready');
-      const program = isNpmStart(io.environment) ? 'npx headgate' : 'headgate';
-      if (io.isTerminal) print(formatNextSteps(config, coordinator, program));
+      if (io.isTerminal) print(formatNextSteps(config, coordinator, io.environment));
       await waitForAbort(signal);
     } finally {
       await coordinator.stop();
@@ -85,8 +86,9 @@ function readyLogFields(
 function formatNextSteps(
   config: Config,
   { address, adminAddress }: CoordinatorHandle,
-  program: string,
+  environment: CommandIo['environment'],
 ): string {
+  const program = programCommand(environment);
   const storage = {
     level: `in ${config.store.dataDir}`,
     kafka: `in the topic ${storeNames(config.store.name).stateTopic}`,
@@ -106,12 +108,15 @@ function formatNextSteps(
           `  Admin API       ${adminUrl(config, adminAddress)}`,
         ]),
     ...(config.upstream === undefined
-      ? ['  Mode            standalone (Kafka Streams applications need --upstream HOST:PORT)']
+      ? [
+          '  Mode            standalone. For Kafka Streams applications, restart with the address of a broker:',
+          `                  ${serveCommand(environment)} ${GATEWAY_FLAGS}`,
+        ]
       : []),
     '',
     '  Try these in another terminal:',
     `    ${program} groups list --bootstrap ${bootstrap}${isSecured ? ' --command-config client.properties' : ''}`,
-    `    ${program} demo`,
+    `    ${program} demo --keep`,
     `    ${program} visualize group --out group.svg`,
     '',
   ];

@@ -23,7 +23,8 @@ describe('console views', () => {
 
   it('says how to get a group, then lists new groups with those in trouble first', async () => {
     await page.goto(server.url());
-    await see(page, 'headgate demo --keep');
+    await see(page, 'npx headgate demo --keep');
+    await see(page, 'npm start -- --upstream HOST:PORT --data-dir ./gateway-data');
     await expectAccessible(page, 'no-groups');
     await twoMembers();
     await server.group('billing').grow('billing-1');

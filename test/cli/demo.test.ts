@@ -11,7 +11,7 @@ describe('headgate demo', () => {
     const code = await runCommand(['demo'], { ...io, out: io.out, err: io.err, startCoordinator });
     expect([code, io.errors]).to.deep.equal([0, '']);
     const sections = io.output.split(
-      /\n(?=alpha joined|beta joined|gamma joined|alpha left|Rebalances)/,
+      /\n(?=alpha joined|beta joined|gamma joined|alpha left|Rebalances|To watch)/,
     );
     const tasksOf = (index: number) => (sections[index]?.match(/\b0_\d\b/g) ?? []).sort();
     const allTasks = ['0_0', '0_1', '0_2', '0_3', '0_4', '0_5'];
@@ -33,6 +33,7 @@ describe('headgate demo', () => {
     let running: Promise<number>;
     beforeEach(() => {
       io = new FakeIo();
+      io.environment = { npm_package_name: 'headgate' };
       running = runCommand(['demo', '--keep'], {
         ...io,
         out: io.out,
@@ -50,8 +51,8 @@ describe('headgate demo', () => {
       await waitFor('the suggested commands', async () =>
         io.output.includes('Ctrl-C') ? true : undefined,
       );
-      const lines = io.output.split('\n').filter((line) => line.startsWith('  headgate '));
-      return lines.map((line) => line.trim().split(' ').slice(1));
+      const lines = io.output.split('\n').filter((line) => line.startsWith('  npx headgate '));
+      return lines.map((line) => line.trim().split(' ').slice(2));
     }
 
     it('suggests commands that work until the demo is stopped', async () => {

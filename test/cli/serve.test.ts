@@ -37,9 +37,12 @@ describe('headgate serve', () => {
 
   it('suggests next steps on a terminal', async () => {
     io.isTerminal = true;
+    io.environment = { npm_package_name: 'headgate', npm_lifecycle_event: 'start' };
     const { code } = await startServe();
     expect(io.output).to.equal('Headgate ready on 127.0.0.1:9092\n');
-    expect(io.errors).to.contain('headgate groups list --bootstrap 127.0.0.1:9092');
+    expect(io.errors).to.contain('npx headgate groups list --bootstrap 127.0.0.1:9092');
+    expect(io.errors).to.contain('npx headgate demo --keep');
+    expect(io.errors).to.contain('npm start -- --upstream HOST:PORT --data-dir ./gateway-data');
     expect(io.errors).to.contain('http://127.0.0.1:10093/');
     expect(io.errors).to.contain('http://127.0.0.1:10093/console/');
     io.requestStop();

@@ -60,6 +60,16 @@ async function expectError(response: Response, status: number, text: string): Pr
 }
 
 describe("the console's API", () => {
+  it('says that Kafka Streams needs a gateway if a standalone server lacks a topic', () =>
+    withDefaultCoordinator({}, async ({ connection, groups }) => {
+      const advice = /--upstream\s+HOST:PORT\s+--data-dir/;
+      const member = new ScriptedMember(connection, { groupId: GROUP, topics: ['in'] });
+      expectAccepted(await member.join(), 'join');
+      expect(await groups('describe', GROUP)).to.match(advice);
+      expectAccepted(await member.leave(), 'leave');
+      expect(await groups('describe', GROUP)).to.match(advice);
+    }));
+
   it('follows a group from a missing topic to its first assignment, with default settings', () =>
     withDefaultCoordinator({}, async ({ admin, connection, groups, log }) => {
       const client = clientOf(admin, GROUP);

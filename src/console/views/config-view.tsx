@@ -78,7 +78,8 @@ export function ConfigView({ group: { groupId, assignor } }: ViewProps) {
       <footer>
         <p>
           {assignor !== null && <Text>{`The assignor in use is ${assignor}. `}</Text>}
-          Change a setting with <code>headgate groups config</code>.
+          Change a setting with <code>npx headgate groups config GROUP --set KEY=VALUE</code> in a
+          clone.
         </p>
       </footer>
     </Card>

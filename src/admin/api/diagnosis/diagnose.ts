@@ -33,6 +33,7 @@ import {
   streamsStop,
 } from './stop-cause.ts';
 import { type ExplainedTask, judgeTasks, streamsOwnership } from './task-verdicts.ts';
+import { withStandaloneAdvice } from './topic-findings.ts';
 import { warmupFinding } from './warmup-finding.ts';
 
 const ROLLOUT_STEP_MS = 120_000;
@@ -96,7 +97,10 @@ function emptyFindings(
   if (observed === undefined) return [refused, ...rollout];
   const { departure, topicFinding, rejoiners, lastRejoiners = [] } = observed;
   const requester = departure?.known?.shutdownRequester;
-  const causes = [topicFinding, requester && requestedShutdown(requester)];
+  const causes = [
+    topicFinding && withStandaloneAdvice(topicFinding, context),
+    requester && requestedShutdown(requester),
+  ];
   // Keep the findings that may explain the stop while records wait, unless the stop was planned.
   // They are only possible causes, so the stop keeps its own advice.
   const mayHaveDied = isUnfinished && !stop.isPlanned;

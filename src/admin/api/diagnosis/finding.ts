@@ -33,6 +33,7 @@ export type DiagnosisInput = GroupView & {
   readonly observed?: Observations | undefined;
   readonly refusal?: Refusal | undefined;
   readonly behaviour: Behaviour;
+  readonly isStandalone?: boolean;
   readonly nowMs: number;
 };
 

@@ -17,7 +17,7 @@ import {
   waitingUpdate,
   withdrawnTopics,
 } from './rollout-findings.ts';
-import { mispartitionedTopics, missingTopics } from './topic-findings.ts';
+import { mispartitionedTopics, missingTopics, withStandaloneAdvice } from './topic-findings.ts';
 
 export function groupFindings(context: Context): readonly (Draft | undefined)[] {
   const members = [...context.group.members.values()];
@@ -66,7 +66,7 @@ function topologyFinding(context: Context): Draft | undefined {
   const text = toClause(configured.problem.detail);
   switch (configured.problem.status) {
     case 'MISSING_SOURCE_TOPICS':
-      return withUpdateAdvice(missingTopics(text), context);
+      return withUpdateAdvice(withStandaloneAdvice(missingTopics(text), context), context);
     case 'INCORRECTLY_PARTITIONED_TOPICS':
       return withUpdateAdvice(mispartitionedTopics(text), context);
     case 'MISSING_INTERNAL_TOPICS': {

@@ -7,8 +7,9 @@ import type { TopicsView } from '../../../../machines/model/topics.ts';
 import type { Topology } from '../../../../machines/model/topology.ts';
 import { configureTopology } from '../../../../machines/topology/internal-topics.ts';
 import { requiredTopics } from '../../../../machines/topology/topology.ts';
+import { GATEWAY_FLAGS } from '../../../lib/gateway-flags.ts';
 import type { TopicLookup } from '../../../topology-view/view.ts';
-import { type Draft, toClause } from './finding.ts';
+import { type DiagnosisInput, type Draft, toClause } from './finding.ts';
 
 /** The result for an empty streams group, with what it was computed from. */
 export type TopicCheck = {
@@ -32,6 +33,16 @@ export function missingSources(names: readonly string[], isEveryInput: boolean):
   if (!isEveryInput) return finding;
   const advice = `${finding.advice} If it has been retired, delete the group, which discards its offsets.`;
   return { ...finding, severity: 'info', advice };
+}
+
+/**
+ * Adds to the advice for missing topics that Kafka Streams needs a gateway. If the user only created
+ * the topics on a standalone server, the application would run without ever reading a record.
+ */
+export function withStandaloneAdvice(finding: Draft, { isStandalone }: DiagnosisInput): Draft {
+  if (!isStandalone || finding.kind !== 'missingTopics') return finding;
+  const advice = `${finding.advice} A Kafka Streams application also needs a cluster, because standalone mode serves no records: restart Headgate with "${GATEWAY_FLAGS}", where HOST:PORT is a broker.`;
+  return { ...finding, advice };
 }
 
 export function mispartitionedTopics(text: string): Draft {

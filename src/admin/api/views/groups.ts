@@ -231,6 +231,7 @@ export class GroupViews {
       observed,
       refusal: this.#dependencies.refusals?.latest(groupId, emptySinceMs),
       behaviour: this.#dependencies.behaviour,
+      isStandalone: this.#dependencies.migrations === undefined,
       settings: settings.group(groupId),
       timers,
       limits,

@@ -1,4 +1,5 @@
 import type { GroupListResponse } from '../../../admin/api/types.ts';
+import { GATEWAY_FLAGS } from '../../../lib/gateway-flags.ts';
 import { EmptyState } from '../../components/empty-state.tsx';
 
 export function NoGroups({
@@ -13,8 +14,9 @@ export function NoGroups({
       <p>A group appears here when its first member joins.</p>
       {mode === 'standalone' && (
         <p>
-          Kafka Streams applications need a cluster, so first restart Headgate with{' '}
-          <code>--upstream HOST:PORT</code>.
+          Kafka Streams applications need a cluster, so first restart Headgate with the address of a
+          broker and a new data directory. In a clone, run <code>npm start -- {GATEWAY_FLAGS}</code>
+          .
         </p>
       )}
       <p>
@@ -22,8 +24,8 @@ export function NoGroups({
         <code>bootstrap.servers={bootstrapAddress}</code>.
       </p>
       <p>
-        To explore a live example instead, run <code>headgate demo --keep</code> and open the
-        address that it prints.
+        To explore a live example instead, run <code>npx headgate demo --keep</code> in a clone, and
+        open the address that it prints.
       </p>
     </EmptyState>
   );

@@ -32,7 +32,7 @@ export function SandboxPage() {
       {isAbsent ? (
         <EmptyState title="The sandbox exists only in the demo">
           <p>
-            Run <code>headgate demo --keep</code>.
+            In a clone, run <code>npx headgate demo --keep</code>.
           </p>
         </EmptyState>
       ) : (
