@@ -1,3 +1,4 @@
+import { memberStateLabel } from '../lib/member-state-labels.ts';
 import type { ChartModel, ChartState, ChartTransition } from './chart-model.ts';
 
 /** The arrows and frames of a diagram, independent of the output format. */
@@ -25,6 +26,13 @@ export type Frame = Connector & { readonly states: readonly string[] };
 
 const FRAME_STATES_MIN = 3;
 const LABEL_COLUMNS = 17;
+/** An arrow with more causes than this is labelled with a summary of them. */
+const CAUSES_MAX = 3;
+/** The summaries, by chart and target state. */
+const SUMMARIES: Readonly<Record<string, string>> = {
+  'handover.granted': 'a hold applies',
+  'member.removed': 'left, failed or was replaced',
+};
 
 /** Turns each transition that has a cause into an arrow, and merges repeated arrows into frames. */
 export function arrangeChart(model: ChartModel): ChartDrawing {
@@ -44,11 +52,21 @@ export function arrangeChart(model: ChartModel): ChartDrawing {
       arrows.push({ id: nextId(), from, to, label, transitions });
     }
   }
-  return { model, title: model.title, arrows, frames };
+  return { model: labelledModel(model), title: model.title, arrows, frames };
+}
+
+/** Adds the console's word for a member state, where it differs from the machine's name. */
+function labelledModel(model: ChartModel): ChartModel {
+  if (model.name !== 'member') return model;
+  const states = model.states.map((state) => {
+    const label = memberStateLabel(state.name);
+    return label.toLowerCase() === state.name ? state : { ...state, note: label };
+  });
+  return { ...model, states };
 }
 
 /** Groups labels that lead from the same states to the same target, largest groups first. */
-function groupTransitions({ transitions }: ChartModel): readonly Omit<Frame, 'id'>[] {
+function groupTransitions({ name, transitions }: ChartModel): readonly Omit<Frame, 'id'>[] {
   const groups = new Map<
     string,
     { states: string[]; to: string; transitions: ChartTransition[] }
@@ -66,10 +84,11 @@ function groupTransitions({ transitions }: ChartModel): readonly Omit<Frame, 'id
     groups.set(key, group);
   }
   return [...groups.values()]
-    .map((group) => ({
-      ...group,
-      label: [...new Set(group.transitions.map(labelOf))].join(', or '),
-    }))
+    .map((group) => {
+      const causes = [...new Set(group.transitions.map(labelOf))];
+      const summary = causes.length > CAUSES_MAX ? SUMMARIES[`${name}.${group.to}`] : undefined;
+      return { ...group, label: summary ?? causes.join(', or ') };
+    })
     .sort((a, b) => b.states.length - a.states.length);
 }
 

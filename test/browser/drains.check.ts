@@ -47,6 +47,11 @@ describe('drains in the console', () => {
     await link(page, 'Tasks').click();
     await expectCount(rows(page, 'Processes').getByText('Draining'), 1);
     await expectAccessible(page, 'drain-tasks');
+    await link(page, 'State machines').click();
+    await link(page, 'Handover').click();
+    await see(page.locator('.node.current'), 'staged');
+    await see(page, 'staged: 3 tasks');
+    await see(page, 'running: 3 tasks');
     await link(page, 'Overview').click();
 
     application.lag = 0n;

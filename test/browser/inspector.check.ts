@@ -200,7 +200,9 @@ describe('state machine inspector', () => {
     await events().first().click();
     await link(page, 'Handover').click();
     await see(page, 'Headgate keeps no history of this machine');
-    await expectCount(page.locator('.inspector, .node.current, .recent'), 0);
+    await expectCount(page.locator('.inspector, .recent'), 0);
+    await see(current(), 'running');
+    await see(page, 'running: 12 tasks');
     await page.setViewportSize({ width: 390, height: 800 });
     await waitFor(
       'a readable state',

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import { type Chart, charts } from '../../machines/charts/index.ts';
 import { definitionOf } from '../../src/charts/chart-definition.ts';
-import { arrangeChart } from '../../src/charts/chart-drawing.ts';
+import { arrangeChart, wrapLabel } from '../../src/charts/chart-drawing.ts';
 import { readChartModel } from '../../src/charts/chart-model.ts';
 import { dotSvg } from '../../src/charts/chart-svg.ts';
 import { CHART_FORMATS, renderChart } from '../../src/charts/render-chart.ts';
@@ -86,6 +86,14 @@ describe('readChartModel()', () => {
 });
 
 describe('renderChart() with notes', () => {
+  it("adds the console's word for a member state to drawings only", async () => {
+    const model = readChartModel(chart('member'));
+    const labelled: string[] = [];
+    for (const format of CHART_FORMATS)
+      if ((await renderChart(model, format)).includes('Revoking')) labelled.push(format);
+    expect(labelled).to.deep.equal(['svg', 'dot', 'mermaid']);
+  });
+
   it('shows both the description and the mark of a state', async () => {
     const model = readChartModel(chart('member'), { unknown: 'A' });
     const notes = model.states.flatMap(({ name, note }) => (note === null ? [] : [[name, note]]));
@@ -109,6 +117,15 @@ describe('arrangeChart()', () => {
       [['NotReady', 'Assigning', 'Reconciling', 'Stable'], 'Empty'],
       [['Assigning', 'Reconciling', 'Stable'], 'NotReady'],
     ]);
+  });
+
+  it('keeps the label of every arrow within four lines', () => {
+    const labels = charts.flatMap((subject) => {
+      const { arrows, frames } = arrangeChart(readChartModel(subject));
+      return [...arrows, ...frames].map(({ label }) => label);
+    });
+    expect(labels).to.include('a hold applies');
+    expect(labels.filter((label) => wrapLabel(label).length > 4)).to.deep.equal([]);
   });
 
   it('labels arrows with their causes', () => {

@@ -112,6 +112,7 @@ describe("the console's API", () => {
       expect((await get<api.TopologyResponse>('topology')).subtopologies[0]?.owners).to.deep.equal([
         { processId: 'p', name: 'm', tasks: PARTITIONS },
       ]);
+      await member.acknowledge();
       const { machines } = await get<api.MachinesResponse>('machines');
       expect(
         machines.map(({ current, transitions }) => [current[0]?.state, transitions.at(-1)?.to]),
@@ -120,7 +121,7 @@ describe("the console's API", () => {
         ['stable', undefined],
         ['active', 'active'],
         ['Native', undefined],
-        [undefined, undefined],
+        ['running', undefined],
       ]);
 
       const snapshot = () =>

@@ -22,6 +22,7 @@ import {
   requireGroup,
 } from '../route.ts';
 import { GROUP_OWNER, THIS_INSTANCE } from '../scope.ts';
+import { chartMarks } from '../views.ts';
 import { diagnose } from './diagnosis/diagnose.ts';
 import { bySeverity } from './diagnosis/finding.ts';
 import { groupHealth } from './diagnosis/group-health.ts';
@@ -248,8 +249,12 @@ export class ConsoleApi {
       this.#groupRoute({
         name: 'machines',
         description: 'current states and recent transitions of the state machines',
-        build: async (id) =>
-          machinesView(view(id).group, shardFor(id, shards), await this.#history.entries(id)),
+        build: async (id) => {
+          const live = handoverView(view(id), this.#dependencies);
+          const shard = shardFor(id, shards);
+          const marks = await slicer.run(chartMarks('handover', live, shard));
+          return machinesView(live.group, shard, await this.#history.entries(id), marks);
+        },
       }),
       this.#groupRoute({
         name: 'machine-events',

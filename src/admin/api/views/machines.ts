@@ -6,7 +6,6 @@ import { definitionOf } from '../../../charts/chart-definition.ts';
 import { type ChartModel, readChartModel } from '../../../charts/chart-model.ts';
 import { recentTransitions } from '../../../history/transitions.ts';
 import { formatCount } from '../../../lib/format.ts';
-import { memberStateLabel } from '../../../lib/member-state-labels.ts';
 import type { InspectedShard } from '../../dependencies.ts';
 import { renderThread } from '../../render-thread.ts';
 import { RecentCache } from '../recent-cache.ts';
@@ -22,6 +21,7 @@ export async function machinesView(
   group: Group,
   shard: InspectedShard,
   entries: readonly JournalEntry[],
+  handoverMarks: ChartModel['marks'],
 ): Promise<MachinesResponse> {
   const recent = recentTransitions(entries, TRANSITIONS_MAX);
   const transitionsOf = (name: LiveMachine['name']) =>
@@ -49,7 +49,11 @@ export async function machinesView(
         transitions: transitionsOf('migration'),
       },
       // Each task has its own handover state, which is derived on demand and not recorded.
-      { ...(await draw('handover')), current: [], transitions: [] },
+      {
+        ...(await draw('handover')),
+        current: Object.entries(handoverMarks).map(([state, label]) => ({ state, label })),
+        transitions: [],
+      },
     ],
   };
 }
@@ -58,19 +62,9 @@ async function draw(
   name: LiveMachine['name'],
 ): Promise<Pick<LiveMachine, 'name' | 'title' | 'svg' | 'definition'>> {
   const chart = charts.find((candidate) => candidate.name === name) as Chart;
-  const svg = await drawings.get(name, () => renderThread.run('chartSvg', labelledModel(chart)));
-  return { name, title: chart.title, svg, definition: definitionOf(readChartModel(chart)) };
-}
-
-/** Adds the console's word for a member state, where it differs from the machine's name. */
-function labelledModel(chart: Chart): ChartModel {
   const model = readChartModel(chart);
-  if (chart.name !== 'member') return model;
-  const states = model.states.map((state) => {
-    const label = memberStateLabel(state.name);
-    return label.toLowerCase() === state.name ? state : { ...state, note: label };
-  });
-  return { ...model, states };
+  const svg = await drawings.get(name, () => renderThread.run('chartSvg', model));
+  return { name, title: chart.title, svg, definition: definitionOf(model) };
 }
 
 function memberStates({ members }: Group): LiveMachine['current'] {

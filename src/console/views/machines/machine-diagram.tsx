@@ -58,8 +58,8 @@ function phoneFocus(
   const part =
     parts.find(({ name, element }) => selectable?.(name, element)?.isSelected) ??
     parts.find(({ name, element }) => shown && change && isArrowOf(change, name, element));
-  // The handover machine has no current state, so a phone shows its initial state.
-  if (part === undefined && machine === 'handover') return ['running'];
+  // Without tasks, the handover machine has no current state, so a phone shows its initial state.
+  if (part === undefined && machine === 'handover' && states.length === 0) return ['running'];
   if (part === undefined) return states.slice(0, 1).flatMap(({ state }) => state ?? []);
   const statesIn = (prefix: string) =>
     Array.from(part.element.classList)

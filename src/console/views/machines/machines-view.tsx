@@ -69,7 +69,11 @@ function Inspector({
   }, [data === undefined]);
   const timeline = isShard
     ? shardTimeline(machine, parameters)
-    : journalTimeline(machine, hasHistory ? data : undefined, { ...parameters, event });
+    : journalTimeline(
+        machine,
+        hasHistory ? data : undefined,
+        hasHistory ? { ...parameters, event } : {},
+      );
   const chosen = partSteps(machine, part);
   // Changes of state come first, because a phone has room for only two rows.
   const steps =
