@@ -120,7 +120,7 @@ export type ServerConfig = {
   readonly requestBytesMax: number;
 };
 
-/** Limits on memory use, request size and group size. See docs/limits.md. */
+/** Limits on memory use, request size and group size. See docs/reference/limits.md. */
 export type LimitsConfig = {
   readonly bufferBytesMax: number;
   readonly request: { readonly entriesMax: number; readonly resourcesMax: number };
@@ -128,7 +128,7 @@ export type LimitsConfig = {
   readonly groupStateBytesMax: number;
 };
 
-/** How topology descriptions are stored. See docs/topology-descriptions.md. */
+/** How topology descriptions are stored. See docs/reference/topology-descriptions.md. */
 export type DescriptionsConfig = {
   /** The absolute path of a custom plugin. */
   readonly pluginFile: string | undefined;

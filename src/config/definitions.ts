@@ -49,7 +49,7 @@ export function isSettingName(name: string): name is SettingName {
   return Object.hasOwn(definitions, name);
 }
 
-/** The sections in the order of `docs/settings.md`. */
+/** The sections in the order of `docs/reference/settings.md`. */
 export const sections: readonly SettingSection[] = [
   { title: 'Server', settings: serverSettings },
   { title: 'Gateway', settings: gatewaySettings },

@@ -23,12 +23,12 @@ With no settings, Headgate runs standalone on loopback, without security. Most d
 |---|---|---|
 | Run in front of a Kafka cluster | ${named('upstream.bootstrap.servers')} and, if the cluster is secured, ${named('upstream.config')} | [Gateway](gateway.md) |
 | Accept clients from other machines | ${named('host')} and ${named('advertised.host')} | [Addresses](gateway.md#addresses) |
-| Keep the state of a single process | ${named('data.dir')}, on a persistent disk | [Operations](operations.md) |
-| Run several instances | ${named('store')} to \`kafka\`, ${named('ha.peer.secret')} and ${named('ha.peer.port')} | [Deployment](deployment.md#several-instances) |
-| Secure the client ports | ${named('security.protocol')}, ${named('ssl.certificate.location')} and ${named('ssl.key.location')} | [Security](security.md) |
-| Serve health checks and metrics to other machines | ${named('metrics.host')} and ${named('metrics.port')} | [Monitoring](monitoring.md#setup) |
-| Use the console from other machines | ${named('admin.host')} and ${named('admin.token')} | [Admin port](security.md#admin-port) |
-| Share the console without the right to change anything | ${named('admin.read.token')} | [Read-only token](security.md#read-only-token) |
+| Keep the state of a single process | ${named('data.dir')}, on a persistent disk | [Operations](../operations.md) |
+| Run several instances | ${named('store')} to \`kafka\`, ${named('ha.peer.secret')} and ${named('ha.peer.port')} | [Deployment](../deployment.md#several-instances) |
+| Secure the client ports | ${named('security.protocol')}, ${named('ssl.certificate.location')} and ${named('ssl.key.location')} | [Security](../security.md) |
+| Serve health checks and metrics to other machines | ${named('metrics.host')} and ${named('metrics.port')} | [Monitoring](../monitoring.md#prometheus-and-grafana) |
+| Use the console from other machines | ${named('admin.host')} and ${named('admin.token')} | [Admin port](../security.md#admin-port) |
+| Share the console without the right to change anything | ${named('admin.read.token')} | [Read-only token](../security.md#read-only-token) |
 
 ## Sources
 
@@ -42,12 +42,69 @@ Settings come from these sources, in order of precedence:
 If the configuration is invalid, Headgate reports every error and exits with code 2. Kafka broker settings that are not listed
 here are ignored with a warning.
 
-See [Configuration files](configuration.md) for the file syntax, security settings and secrets.
+See [Configuration files](#configuration-files) for the file syntax, security settings and secrets.
 
 A *dynamic* setting can be changed at run time with \`kafka-configs.sh --entity-type brokers\`.
 `;
 
-/** Generates `docs/settings.md` from the setting definitions. */
+const FILES = `## Configuration files
+
+\`--config\` reads settings from a Java properties file, such as [this one](../deployment.md#one-gateway).
+[\`headgate config --check\`](../operations.md#checking-before-a-start) validates it.
+
+### Syntax
+
+The file can be UTF-8 or UTF-16, with or without a byte order mark. Other text is read as ISO-8859-1, as Kafka does.
+Address lists accept a \`PLAINTEXT://\` prefix and a trailing comma.
+
+These values are valid Java syntax but rarely mean what was intended, so Headgate warns about them:
+
+| Value | How it is read |
+|---|---|
+| \`"zone,rack"\` | The quotes are part of the value. |
+| \`zone # comment\` | The comment is part of the value. |
+| \`~/data\`, \`$HOME/data\`, \`\${env:DATA}\` | Nothing is expanded, except for [references](../security.md#secrets) in secrets and upstream security settings. |
+| \`C:\\temp\\new\` | \`\\t\` is a tab and \`\\n\` a newline. Write \`C:/temp/new\`. |
+
+### Sharing a file with a broker
+
+Broker and vendor settings that do not apply are ignored with a warning. Any other unknown name is an error.
+
+Headgate refuses to start if a broker setting requests a protection that Headgate's own [security settings](../security.md) do not
+enable:
+
+- \`listeners\` or \`advertised.listeners\` has a TLS or SASL listener other than a controller listener.
+- \`authorizer.class.name\` is set.
+- \`listeners\` is absent, and a key store, \`ssl.client.auth\` or \`sasl.enabled.mechanisms\` is set.
+- \`acl.file\` is combined with \`ssl.principal.mapping.rules\` or a custom \`principal.builder.class\`.
+
+To run without that protection, override the setting with an empty value: \`--set listeners= --set authorizer.class.name=\`.
+
+### Secrets
+
+[Secrets](../security.md#secrets) and the values of unknown or ignored settings are never printed. A malformed line is reported only by
+its number, because it may belong to a secret. All other values are public, so one that contains \`user:password@\`, a private key or a
+secret setting is rejected without being shown.
+
+### Kubernetes
+
+The variables that Kubernetes adds for a Service named \`headgate\` or \`headgate-*\`, such as \`HEADGATE_PORT=tcp://10.0.0.1:9092\`, are ignored.
+
+### Checks of the ACL file
+
+Headgate looks for rules in the [ACL file](../security.md#standalone-users-and-acls) that can never match:
+
+| Field | Can match nothing if it |
+|---|---|
+| Principal | Lists several, or is neither a possible user name nor a subject. A subject has no spaces around \`,\` and \`=\`. |
+| Topic name or prefix | Is not allowed by Kafka, which accepts only letters, digits, \`.\`, \`_\` and \`-\`. |
+| Host | Is unspecified (\`0.0.0.0\`, \`::\`), multicast or \`255.255.255.255\`, or is link-local IPv6 without its interface (\`fe80::1%eth0\`). |
+
+A misspelt group or user name cannot be detected. One with a list separator, \`*\`, other quotation marks or an invisible character logs a
+warning, unless it is in double quotes.
+`;
+
+/** Generates `docs/reference/settings.md` from the setting definitions. */
 export function renderSettingsDocs(): string {
   const tables = sections.map(({ title, settings }) =>
     [
@@ -61,7 +118,7 @@ export function renderSettingsDocs(): string {
       '',
     ].join('\n'),
   );
-  return [INTRODUCTION, ...tables, renderInertSettings(), renderGroupSettings()].join('\n');
+  return [INTRODUCTION, ...tables, renderInertSettings(), renderGroupSettings(), FILES].join('\n');
 }
 
 function renderInertSettings(): string {
@@ -88,8 +145,7 @@ const INVALID_VALUE = ',';
 
 /** Additions to the generated descriptions of valid values. */
 const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
-  [STANDBY_REQUIRED]:
-    '; the default is true. See [Faster takeovers](applications.md#faster-takeovers).',
+  [STANDBY_REQUIRED]: '; the default is true. See [Standbys](../failures.md#standbys).',
   [LOAD_WINDOW]: '; the default is 0. See [Balancing by load](assignors.md#balancing-by-load).',
   [SILENCED_CAUSES]: '; none by default. See [Doubtful cases](diagnosis.md#doubtful-cases).',
   [ASSIGNOR_NAME]:

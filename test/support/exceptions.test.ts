@@ -5,7 +5,10 @@ import { EXCEPTIONS, type Exception } from './exceptions.ts';
 import { projectRoot } from './oracle.ts';
 
 const ENTRIES: readonly (readonly [string, Exception])[] = Object.entries(EXCEPTIONS);
-const KNOWN_GAPS = 'guarantees.md#known-gaps';
+const KNOWN_GAPS = [
+  'guarantees.md#known-gaps',
+  'internals/protocol.md#gaps-that-need-no-action',
+] as const;
 
 /** Returns the text under a heading, in lower case and without link targets. */
 function readSection(section: Exception['section']): string {
@@ -32,7 +35,7 @@ function readPromises(): Map<number, string[]> {
   return new Map(
     promises.map((promise) => {
       const number = Number.parseInt(promise, 10);
-      const gaps = readTable(KNOWN_GAPS)
+      const gaps = KNOWN_GAPS.flatMap(readTable)
         .filter(([numbers = '']) => numbers.split(',').map(Number).includes(number))
         .map(([, when = '']) => when);
       return [number, [...promise.split(/^- /m).slice(1), ...gaps]];
@@ -67,7 +70,7 @@ describe('the list of exceptions', () => {
     }
   });
 
-  for (const section of [KNOWN_GAPS, 'guarantees.md#gaps-in-placement'] as const) {
+  for (const section of [...KNOWN_GAPS, 'internals/protocol.md#gaps-in-placement'] as const) {
     it(`has an entry for each row of ${section}`, () => {
       const gaps = ENTRIES.filter(([, entry]) => entry.section === section);
       const ids = readTable(section)

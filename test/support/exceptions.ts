@@ -21,8 +21,12 @@ const knownGap = (promises: number | readonly number[], quote: string): Exceptio
   ...ofPromise(promises, quote),
   section: 'guarantees.md#known-gaps',
 });
+const gapWithoutAction = (promises: number | readonly number[], quote: string): Exception => ({
+  ...ofPromise(promises, quote),
+  section: 'internals/protocol.md#gaps-that-need-no-action',
+});
 const placementGap = (quote: string): Exception => ({
-  section: 'guarantees.md#gaps-in-placement',
+  section: 'internals/protocol.md#gaps-in-placement',
   quote,
 });
 const threadDeath = (quote: string): Exception => ({
@@ -36,26 +40,29 @@ export const EXCEPTIONS = {
   takeoverTimeout: ofPromise(1, 'takeover timeout'),
   revocationTimeout: ofPromise(1, 'a revocation'),
   missedHandBack: ofPromise(1, "a classic member's join in a hand-back"),
-  lateLeave: knownGap(1, 'a late leave that cannot be recognized'),
+  lateLeave: gapWithoutAction(1, 'a late leave that cannot be recognized'),
   silentDirectGroup: ofPromise(1, 'a group that is silent as a whole'),
   directDeadline: ofPromise(1, 'a member that cannot commit until its deadline'),
   lateClassicRequest: knownGap([1, 2], 'a late request of a classic member'),
-  repeatedLeave: { section: 'protocol.md#fencing', quote: 'a repeated leave' },
+  repeatedLeave: { section: 'internals/protocol.md#fencing', quote: 'a repeated leave' },
 
   removedMemberRuns: ofPromise(2, 'a removed member that is still running'),
   otherClient: ofPromise(2, "a client other than Java's"),
   secondCoordinator: ofPromise(2, 'a new thread joins a second coordinator'),
   hiddenTopicIds: ofPromise(2, 'behind a proxy that omits topic ids'),
   classicStandbyReleasedEarly: {
-    section: 'mixed-groups.md#limits',
+    section: 'internals/mixed-groups.md#limits',
     quote: 'a removed standby is released one rejoin before the client closes it',
   },
 
   topicsNotReady: ofPromise(3, 'topics are not ready'),
   shutdown: ofPromise(3, 'a shutdown'),
   gatewayFailure: ofPromise(3, 'the failure of a gateway'),
-  failoverDuringHandover: knownGap(3, "a failover during a drain's handover"),
-  membershipChangeDuringHandover: knownGap(3, 'a change of membership between a revocation'),
+  failoverDuringHandover: gapWithoutAction(3, "a failover during a drain's handover"),
+  membershipChangeDuringHandover: gapWithoutAction(
+    3,
+    'a change of membership between a revocation',
+  ),
 
   smallStore: ofPromise(4, 'small stores'),
   warmupTimeout: ofPromise(4, 'no progress for `warmup.wait.max.ms`'),
@@ -68,7 +75,7 @@ export const EXCEPTIONS = {
   uncommittedTableInput: knownGap(4, "a table's uncommitted input"),
   emptyChangelogWipe: knownGap(4, 'exactly-once with an empty changelog'),
   unreportedRestorationEnd: {
-    section: 'placement.md#tasks-that-are-not-processing',
+    section: 'internals/protocol.md#tasks-that-are-not-processing',
     quote: 'a restoration that ends just after that report is repeated on the receiver',
   },
 
@@ -81,11 +88,11 @@ export const EXCEPTIONS = {
   noFreeCore: ofPromise(6, 'a machine without a free core'),
 
   // The order of commits
-  commitDuringMigration: knownGap(
+  commitDuringMigration: gapWithoutAction(
     8,
     'a commit with an unknown outcome during the takeover or hand-back',
   ),
-  overtakenDirectCommit: knownGap(
+  overtakenDirectCommit: gapWithoutAction(
     [],
     'a commit that has timed out can still arrive after a later one',
   ),
@@ -129,7 +136,7 @@ export const EXCEPTIONS = {
   missingTask: threadDeath('Task was unexpectedly missing'),
 
   joinedStandalone: {
-    section: 'direct-mode.md#during-an-outage',
+    section: 'direct-mode.md#partial-outages',
     quote: 'a thread that starts meanwhile joins it',
   },
 } as const satisfies Record<string, Exception>;

@@ -31,7 +31,7 @@ export const assignmentSettings = {
       format: formatAssignorModules,
       diagnose: findModulesError,
     },
-    'The custom assignors to load, as ES modules (see docs/custom-assignors.md). Paths in the properties file are relative to that file; others are relative to the working directory.',
+    'The custom assignors to load, as ES modules (see docs/reference/assignors.md#custom-assignors). Paths in the properties file are relative to that file; others are relative to the working directory.',
   ),
   'assignor.module.timeout.ms': int(
     3_000,

@@ -44,7 +44,7 @@ function formatGatewayAddresses(addresses: GatewayAddresses): string {
   return [...addresses].map(([id, address]) => `${id}=${formatHostPort(address)}`).join(',');
 }
 
-/** The upstream cluster, and how a gateway presents it to clients. See docs/gateway.md. */
+/** The upstream cluster, and how a gateway presents it to clients. See docs/reference/gateway.md. */
 export const gatewaySettings = {
   'upstream.bootstrap.servers': optional(
     {

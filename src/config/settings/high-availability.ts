@@ -1,7 +1,7 @@
 import { int, optional, required, secret } from '../setting.ts';
 import { host, port } from './value-rules.ts';
 
-/** How instances that share a Kafka store cooperate. See docs/high-availability.md. */
+/** How instances that share a Kafka store cooperate. See docs/operations.md#several-instances. */
 export const highAvailabilitySettings = {
   'ha.name': required(
     'headgate',

@@ -149,7 +149,7 @@ export const brokerSettings = {
   'offsets.topic.replication.factor': int(
     3,
     { min: 1, max: 32_767, inert: true },
-    'Headgate has no offsets topic. See docs/kafka-store.md for the replication of its own topics.',
+    'Headgate has no offsets topic. See docs/reference/gateway.md#the-kafka-store for the replication of its own topics.',
   ),
   'offsets.topic.segment.bytes': int(
     104_857_600,

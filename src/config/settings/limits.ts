@@ -1,7 +1,7 @@
 import { int, long, optional } from '../setting.ts';
 import { integerRange, ms } from './value-rules.ts';
 
-/** The limits that protect the process. See docs/limits.md. */
+/** The limits that protect the process. See docs/reference/limits.md. */
 export const limitSettings = {
   'connections.max': int(20_000, { min: 1 }, 'The maximum number of open client connections.'),
   'connection.idle.ms': int(
@@ -12,7 +12,7 @@ export const limitSettings = {
   'connections.buffer.max.bytes': long(
     512 * 1_024 * 1_024,
     { unit: 'bytes', min: 1 },
-    'The maximum size of the requests and responses that all client connections buffer together (see docs/limits.md). In a container, the default is lowered to what the heap leaves of the memory limit. The effective value is at least twice socket.request.max.bytes.',
+    'The maximum size of the requests and responses that all client connections buffer together (see docs/reference/limits.md). In a container, the default is lowered to what the heap leaves of the memory limit. The effective value is at least twice socket.request.max.bytes.',
   ),
   'requests.in.flight.max': int(
     100,
@@ -36,7 +36,7 @@ export const limitSettings = {
   ),
   'group.state.max.bytes': optional(
     { ...integerRange(1, Number.MAX_SAFE_INTEGER), type: 'long' },
-    'The memory budget for the state of all groups on an instance (see docs/limits.md). Defaults to 40% of the heap limit.',
+    'The memory budget for the state of all groups on an instance (see docs/reference/limits.md). Defaults to 40% of the heap limit.',
   ),
   'group.tasks.max': int(100_000, { min: 1 }, 'The maximum number of active tasks in a group.'),
   'member.metadata.max.bytes': int(

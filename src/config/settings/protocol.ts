@@ -3,7 +3,7 @@ import { MIGRATION_POLICIES } from '../../../machines/model/migration.ts';
 import { choice, flag, int, required } from '../setting.ts';
 import { ms, msOrZero } from './value-rules.ts';
 
-/** The rules for members and topologies. See docs/protocol.md. */
+/** The rules for members and topologies. See docs/internals/protocol.md. */
 export const protocolSettings = {
   'protocol.profile': choice(
     ['kip', 'kafka'],

@@ -107,7 +107,7 @@ export function isClientSetting(name: string): name is ClientSettingName {
 export const upstreamSecuritySettings = {
   'upstream.config': text(
     'a file path',
-    'A Java client properties file that supplies defaults for upstream.bootstrap.servers and for the security settings of the upstream connections (see docs/client-security.md).',
+    'A Java client properties file that supplies defaults for upstream.bootstrap.servers and for the security settings of the upstream connections (see docs/security.md#connecting-with-tls-and-sasl).',
   ),
   ...clientSettings,
 } as const;
