@@ -42,13 +42,12 @@ async function runScript(script: string, env: Record<string, string>): Promise<v
 
 describe('docs/getting-started.md', function () {
   this.timeout(SCRIPT_TIMEOUT_MS + 30_000);
-  // The installation step is skipped because it would replace the build that is under test.
-  const steps = codeBlocks('sh').filter((step) => !step.startsWith('npm install'));
+  const steps = codeBlocks('sh');
   // Two read-only steps before the drain collect output that does not depend on wording.
   steps.splice(
     steps.findIndex((step) => step.includes('groups drain')),
     0,
-    'headgate groups why word-count --admin 127.0.0.1:10093 --json\n',
+    'headgate groups why word-count --json\n',
     "grep 'Active tasks' quickstart-data/second.log | tail -n 1\n",
   );
   let folder = '';
@@ -79,7 +78,9 @@ describe('docs/getting-started.md', function () {
       .replaceAll('quickstart-data', '"$TEST_DIR"/data')
       .replaceAll(LIBRARY, '"$TEST_DIR"/library')
       .replaceAll(EXAMPLE, '"$TEST_DIR"/example');
-    await runScript(script, { ...env, TEST_DIR: folder });
+    // Commands without `--admin` must find this gateway, which is not on the default port.
+    const admin = `127.0.0.1:${env.HEADGATE_ADMIN_PORT}`;
+    await runScript(script, { ...env, HEADGATE_ADMIN: admin, TEST_DIR: folder });
   });
 
   after(() => {

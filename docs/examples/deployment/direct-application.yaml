@@ -1,11 +1,11 @@
-# A Kafka Streams application in direct mode, which calls Headgate.drainOnSigterm.
+# A Kafka Streams application in direct mode, which calls Headgate.configure and Headgate.drainOnSigterm.
 # docs/applications.md#a-new-application has its code.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: payments
 spec:
-  # An evicted single replica has no process to drain to. See docs/kubernetes.md#applications-that-drain.
+  # An evicted single replica has no process to drain to. See docs/zero-downtime.md#adapting-the-examples.
   replicas: 3
   # An old pod drains only after a new one has been RUNNING for this long. Without these fields and
   # the probe, all old pods would stop at once, and none would have a process to hand its tasks to.
@@ -49,10 +49,6 @@ spec:
                 state.dir=/var/lib/streams/state
                 bootstrap.servers=broker1:9092,broker2:9092
                 headgate.bootstrap.servers=headgate:9092
-                # An application that calls Headgate.configure does not need the remaining three.
-                group.protocol=streams
-                default.client.supplier=io.headgate.streams.DirectClientSupplier
-                __internal.consumer.wrapper__=io.headgate.streams.DirectConsumer
           # The application must answer with status 200 only in the state RUNNING.
           startupProbe:
             httpGet: { path: /running, port: 8080 }
