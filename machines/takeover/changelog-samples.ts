@@ -10,6 +10,11 @@
  * A ends at 70, 70 and 70, and that of its heir B at 50, 54 and 58. The brokers and the application
  * evidently work, and A does not. If B's ends were 50, 50 and 58, the application might write only now
  * and then, and the samples would prove nothing. `takeover-obstacles.ts` has the conditions.
+ *
+ * An end is the high watermark, or the committed offset if the changelog is a source topic. The groups of
+ * one instance share their requests, so a leader that takes over 2 s fails the measurements of all of
+ * them. The broker's abort of a dead process's transaction looks like a write, and can delay the removal
+ * by up to three measurements.
  */
 
 import type { Member } from '../model/member.ts';

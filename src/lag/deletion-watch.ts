@@ -16,6 +16,10 @@
  * log's start to 5,000. If the next sample still shows 1,000, offsets 1,000 to 4,999 are a gap. If it shows
  * 5,100, there is no gap, but the advance of 4,100 is a jump. The part of the jump that lies below the
  * log's start is then reported, which is the same range.
+ *
+ * A jump is noticed only in a source topic, and only if the task was behind. In a source partition
+ * without a commit, a gap of any length counts only if a record has been seen to wait there, and the
+ * records that predate the task's assignment or the first sample never count.
  */
 
 import type { RecordSearch } from './ports.ts';

@@ -18,7 +18,7 @@ export type LogStarts = ReadonlyMap<string, Promise<readonly Offset[]>>;
 
 /**
  * Reads log starts for a whole round, with one request to each broker. If the topics do not fit into
- * that, they take turns.
+ * that (`PARTITIONS_PER_REQUEST`), they take turns, and those of slow tasks come first.
  */
 export function readLogStarts(
   source: OffsetSource,

@@ -28,6 +28,17 @@ import org.apache.kafka.common.requests.FindCoordinatorResponse;
 /**
  * Finds one of a group's two coordinators, Headgate or the broker, and sends requests to it in
  * order. A request that waits for longer than its timeout fails as a disconnect.
+ *
+ * <p>In two cases the link looks for Headgate on new connections, and closes the old one once that
+ * works:
+ *
+ * <ul>
+ *   <li>A heartbeat is unanswered for 6 s. The time doubles until a heartbeat is accepted within 6
+ *       s.
+ *   <li>The connection has given only retriable errors, or has been closed again and again, for 15
+ *       to 20 s, which is longer than a failover takes. The link prefers an answer that names
+ *       another instance.
+ * </ul>
  */
 final class CoordinatorLink {
   /**
