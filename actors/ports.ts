@@ -301,7 +301,7 @@ export interface ShardWatcher {
 
 /**
  * Receives group states after each commit or load. The gateway uses them to decide when its
- * placeholder member joins or leaves the upstream group (see docs/gateway.md).
+ * placeholder member joins or leaves the upstream group (see docs/internals/gateway.md#placeholders).
  */
 export interface GroupWatcher extends ShardWatcher {
   groupChanged(groupId: string, state: GroupState): void;

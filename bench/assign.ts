@@ -130,7 +130,7 @@ also measure event loop delays, and take about 30 s per case (75 s with --agains
 The small grid always starts from Headgate's own assignments.
 
 ${CASE_LEGEND}
-See docs/cli.md for the tables and the JSON keys.
+See docs/reference/assignors.md#benchmark-output for the tables and the JSON keys.
 `;
 
 /**

@@ -1,6 +1,6 @@
 /**
  * A custom assignor: the default export of a module listed in `assignors.modules`. It runs in a
- * separate process, and its result is validated before use. See docs/custom-assignors.md.
+ * separate process, and its result is validated before use. See docs/reference/assignors.md#custom-assignors.
  */
 export type Assignor = (problem: Problem) => Assignment | Promise<Assignment>;
 

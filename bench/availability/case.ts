@@ -31,10 +31,10 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   release: new RegExp(`^(${ALL_RELEASES.join('|')})$`),
 };
 
-/** The client settings that docs/applications.md recommends for short handovers. */
+/** The client settings that docs/zero-downtime.md recommends for short handovers. */
 export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.ms=10'];
 
-/** The group config that docs/applications.md recommends for a group with standbys. */
+/** The group config that docs/failures.md recommends for a group with standbys. */
 export const TAKEOVER_TIMEOUT = { 'streams.takeover.timeout.ms': 4000 } as const;
 
 /** The group config that extends the takeover timeout to tasks without a standby. */

@@ -1,5 +1,5 @@
 // A topology description plugin that keeps one JSON file per group and topology epoch.
-// See ../topology-descriptions.md.
+// See docs/reference/topology-descriptions.md#custom-stores.
 
 import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';

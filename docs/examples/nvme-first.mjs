@@ -1,4 +1,4 @@
-// A complete custom assignor. See docs/custom-assignors.md for how to register it.
+// A complete custom assignor. See docs/reference/assignors.md#custom-assignors for how to register it.
 
 /** @import { Assignor, Member, Task } from 'headgate/assignor' */
 

@@ -1,5 +1,5 @@
 /**
- * The public API of `headgate/machines`. See docs/library.md.
+ * The public API of `headgate/machines`. See docs/reference/library.md.
  *
  * The machines take their events and actions from this file, and src/library/machines.ts compiles
  * only while the declared states and guards are theirs.

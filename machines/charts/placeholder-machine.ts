@@ -1,6 +1,6 @@
 /**
  * The state machine for a placeholder: the classic-protocol member that a gateway keeps in a group
- * on the upstream cluster, so that it can commit offsets there. See docs/gateway.md.
+ * on the upstream cluster, so that it can commit offsets there. See docs/internals/gateway.md#placeholders.
  */
 
 import { setup } from 'xstate';

@@ -55,7 +55,7 @@ const CLOSE = { target: 'closed', description: 'shutdown' } as const;
  * The lifecycle of a shard, which is the equivalent of a `__consumer_offsets` partition. A shard
  * serves requests only while it is active. A failed load is retried until it succeeds or the shard
  * is closed. Shards are unloaded only when several instances share them
- * (see docs/high-availability.md).
+ * (see docs/internals/high-availability.md).
  *
  * Each shard runs this machine as an actor (see `ShardLifecycle`). The load arrives as input, because
  * `provide` would copy the machine for every shard. Side effects are emitted, because XState delivers

@@ -79,7 +79,7 @@ export type Handover = {
 /** Task ids, such as `0_3`. Roles without tasks are omitted. */
 export type TaskIdsByRole = { readonly [R in Role]?: readonly string[] };
 
-/** Why a pause can be longer than its figure. docs/history.md#paused-task-seconds explains each. */
+/** Why a pause can be longer than its figure. docs/reference/history.md#paused-task-seconds explains each. */
 export type PauseGap =
   | 'unreported'
   | 'rareReports'

@@ -2,7 +2,7 @@
  * Implements the delay before a group's first assignment.
  *
  * A gateway holds the first joins until its placeholder member has joined the upstream group (see
- * docs/gateway.md). That time, the request's `waitedMs`, counts towards the delay.
+ * docs/internals/gateway.md#placeholders). That time, the request's `waitedMs`, counts towards the delay.
  */
 
 import { INITIAL_REBALANCE_DELAY } from '../config/streams-group-configs.ts';

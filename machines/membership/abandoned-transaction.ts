@@ -1,6 +1,6 @@
 /**
  * Decides whose open transaction may be aborted. Under exactly-once, a thread that dies leaves one
- * behind, which blocks its partitions until it times out. See docs/gateway.md#transactions-of-removed-members.
+ * behind, which blocks its partitions until it times out. See docs/internals/gateway.md#transactions-of-removed-members.
  */
 
 import type { Member } from '../model/member.ts';

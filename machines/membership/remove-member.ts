@@ -1,6 +1,6 @@
 /**
  * The one path by which a member is removed from a group. The table in
- * docs/architecture.md#removal-of-a-member says who sends each event, and on what evidence.
+ * docs/internals/architecture.md#removal-of-a-member says who sends each event, and on what evidence.
  */
 
 import {

@@ -155,7 +155,7 @@ export const QUALITY_METRICS = [
 
 /**
  * Measures the balance of an assignment and the cost of moving to it. A spread is the maximum minus
- * the minimum over the participating members. See docs/assignors.md.
+ * the minimum over the participating members. See docs/reference/assignors.md.
  */
 export type QualityMetrics = {
   readonly tasks: number;

@@ -1,4 +1,4 @@
-/** The takeover timeout, with which a silent process loses its tasks. See docs/protocol.md#takeovers. */
+/** The takeover timeout, with which a silent process loses its tasks. See docs/internals/protocol.md#takeovers. */
 
 import type { Group } from './group.ts';
 import type { GroupSettings } from './settings.ts';

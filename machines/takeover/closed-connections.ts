@@ -1,7 +1,7 @@
 /**
  * Removes the members of a process that has died, without waiting for their session timeout. The
  * operating system closes the connections of a killed process, whereas a live client reconnects and
- * sends a heartbeat. See docs/protocol.md#closed-connections.
+ * sends a heartbeat. See docs/internals/protocol.md#closed-connections.
  *
  * A false removal is an outage, so every doubt leaves the members to their session timeout. In
  * particular, processes that lose their connections together point to the network. A group therefore

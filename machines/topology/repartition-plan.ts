@@ -4,7 +4,7 @@
  * Kafka gives a repartition topic the largest count among those inputs of its writer that are known
  * when it reaches the topic. The result depends on an iteration order that differs between the
  * classic assignor and the broker. An existing topic therefore keeps any count within the bounds of
- * all orders, and a new topic gets the upper bound. See docs/protocol.md#internal-topics.
+ * all orders, and a new topic gets the upper bound. See docs/internals/protocol.md#internal-topics.
  */
 
 import { truncateList } from '../lib/truncate-list.ts';

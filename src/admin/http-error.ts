@@ -1,4 +1,4 @@
-/** The stable names of errors, which docs/admin-api.md lists. Add new ones, but never change one. */
+/** The stable names of errors, which docs/reference/admin-api.md lists. Add new ones, but never change one. */
 export const HTTP_ERROR_CODES = [
   'unavailable',
   'unknownGroup',

@@ -11,7 +11,7 @@ import { storeNames } from '../store/kafka/format.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import type { Storage } from './storage.ts';
 
-/** The components with which an instance shares its shards. See docs/high-availability.md. */
+/** The components with which an instance shares its shards. See docs/internals/high-availability.md. */
 export type HighAvailability = {
   /** The id of the Kafka group that the instances form. */
   readonly groupId: string;

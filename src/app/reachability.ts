@@ -32,7 +32,7 @@
  *   and may write nothing meanwhile. For one session timeout, the changelogs are therefore no evidence.
  *
  * The disturbances that a shard sees for itself, such as its own stalls or the silence of most processes,
- * are decided in `machines/membership/`. See docs/protocol.md#takeovers.
+ * are decided in `machines/takeover/`. See docs/internals/protocol.md#takeovers.
  */
 
 import type { ReachabilityPort } from '../../actors/ports.ts';

@@ -1,4 +1,4 @@
-/** The public API of `headgate/client`. See docs/library.md. */
+/** The public API of `headgate/client`. See docs/reference/library.md. */
 
 export interface ClientOptions {
   /** Comma-separated `host:port` addresses of Headgate or of Kafka brokers. */
@@ -11,7 +11,7 @@ export interface ClientOptions {
   readonly security?: SecurityProperties;
 }
 
-/** The security properties of Kafka's clients. See docs/client-security.md. */
+/** The security properties of Kafka's clients. See docs/security.md#connecting-with-tls-and-sasl. */
 export interface SecurityProperties {
   readonly 'security.protocol'?: 'PLAINTEXT' | 'SSL' | 'SASL_PLAINTEXT' | 'SASL_SSL';
   readonly 'sasl.mechanism'?: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER';

@@ -1,4 +1,4 @@
-/** The types of `headgate/description`. See docs/topology-descriptions.md. */
+/** The types of `headgate/description`. See docs/reference/topology-descriptions.md. */
 
 /** The processor graph of a Kafka Streams application (KIP-1331), in the client's order. */
 export type TopologyDescription = {

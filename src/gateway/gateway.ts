@@ -75,7 +75,7 @@ export type GatewayDependencies = Pick<MigrationsDependencies, 'settings'> & {
 
 /**
  * A proxy for a Kafka cluster that coordinates streams groups locally and forwards other requests.
- * See docs/gateway.md.
+ * See docs/internals/gateway.md.
  */
 export interface Gateway {
   readonly upstream: UpstreamClient;

@@ -3,7 +3,7 @@ import { type ApiName, apis } from '../wire/apis.ts';
 import type { VersionRange } from '../wire/versions.ts';
 
 /**
- * How the gateway stage handles an API. See "Request routing" in docs/gateway.md. The migration stage
+ * How the gateway stage handles an API. See docs/internals/gateway.md#request-routing. The migration stage
  * comes first, and may take commits and classic group requests for itself.
  */
 export type Handling = Coordination | Forwarding;

@@ -21,7 +21,7 @@ export type TransactionAbortsDependencies = {
   readonly log: Log;
 };
 
-/** docs/metrics.md explains the outcomes. */
+/** docs/reference/metrics.md explains the outcomes. */
 type Outcome = 'aborted' | 'not_open' | 'in_use' | 'denied' | 'unsupported' | 'failed';
 type Transaction = ResponseOf<'DescribeTransactions'>['transactionStates'][number];
 
@@ -52,7 +52,7 @@ const RUNNING_MAX = 16;
 const WAITING_MAX = 1_000;
 
 /**
- * Aborts the open transactions of removed members. See docs/gateway.md#transactions-of-removed-members.
+ * Aborts the open transactions of removed members. See docs/internals/gateway.md#transactions-of-removed-members.
  *
  * InitProducerId aborts whichever transaction is open, even one of a later epoch, and a restarted
  * process reuses the transactional id and the producer id. Only the checks in this class therefore

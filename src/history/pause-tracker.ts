@@ -58,7 +58,7 @@ const FINISHED_MAX = 4;
 
 /**
  * Adds up the time for which a group's active tasks do not run: from the last sign that a task ran
- * until it runs on its next owner. See docs/history.md#paused-task-seconds.
+ * until it runs on its next owner. See docs/reference/history.md#paused-task-seconds.
  */
 export class PauseTracker {
   readonly totals: PauseTotals = { taskMs: 0, incomplete: 0 };

@@ -158,7 +158,7 @@ export type ReplicaLag = {
   readonly records: number | null;
 };
 
-/** Why a task has its progress. docs/diagnosis.md explains each cause. */
+/** Why a task has its progress. docs/reference/diagnosis.md explains each cause. */
 export type Cause =
   | 'noMembers'
   | 'noOwner'

@@ -1,4 +1,4 @@
-/** The public API of `headgate`. See docs/library.md. */
+/** The public API of `headgate`. See docs/reference/library.md. */
 
 /** A structured logger, such as pino's. */
 export interface Logger {

@@ -4,7 +4,7 @@ import { ProblemFileError } from './validators.ts';
 
 /**
  * Hypothetical changes that `headgate assign` makes to a saved assignor input (see
- * docs/problem-files.md). They are applied in the order of these fields.
+ * docs/reference/assignors.md#problem-files). They are applied in the order of these fields.
  */
 export type ProblemEdits = {
   readonly assignor?: string | undefined;

@@ -45,7 +45,7 @@ const SAVE_INTERVAL_MS = 600_000;
 const RECENT_FAILURES_MAX = 1_000;
 
 /**
- * Wraps an assignor and saves its input as a problem file (docs/problem-files.md) whenever a run
+ * Wraps an assignor and saves its input as a problem file (docs/reference/assignors.md#problem-files) whenever a run
  * fails, even if a fallback assignor then succeeds. The file's path is logged and appended to the
  * failure reason, which `headgate groups why --steps` shows. Saving never changes or delays the assignment.
  */

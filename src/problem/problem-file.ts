@@ -35,7 +35,7 @@ export type ProblemMember = {
 };
 
 /**
- * The complete input of an assignor as JSON; see docs/problem-files.md. The field names are a
+ * The complete input of an assignor as JSON; see docs/reference/assignors.md#problem-files. The field names are a
  * public format, which the benchmark cases also use.
  */
 export type ProblemFile = {

@@ -26,7 +26,7 @@ const LABEL_MAX = 60;
 type Job = { readonly file: string; readonly chunks: Iterable<string> };
 
 /**
- * A folder of saved assignor inputs (docs/problem-files.md). The oldest files are deleted to limit
+ * A folder of saved assignor inputs (docs/reference/assignors.md#problem-files). The oldest files are deleted to limit
  * their number and total size. Files are written in the background, one at a time, and appear
  * atomically. A failed write only logs a warning.
  */

@@ -1,4 +1,4 @@
-/** Parses and validates problem files, which hold an assignor's input (docs/problem-files.md). */
+/** Parses and validates problem files, which hold an assignor's input (docs/reference/assignors.md#problem-files). */
 
 import type { Offsets, Partitions, ProblemFile, ProblemMember } from './problem-file.ts';
 import {
@@ -100,7 +100,7 @@ const problemSchema = objectOf<ProblemFile>({
 });
 
 /**
- * Parses and validates a problem file. The rules are listed in docs/problem-files.md.
+ * Parses and validates a problem file. The rules are listed in docs/reference/assignors.md#problem-files.
  *
  * @throws {ProblemFileError} With the location and value of the first error.
  */

@@ -1,4 +1,4 @@
-/** Serializes an assignor's input as a problem file (docs/problem-files.md). */
+/** Serializes an assignor's input as a problem file (docs/reference/assignors.md#problem-files). */
 
 import {
   type AssignmentMember,

@@ -76,7 +76,7 @@ export type IncomingRequest = {
   readonly errorCounter: ErrorCounter;
   /** The fields that the gateway adds to a streams group join. */
   readonly joinFields?: {
-    /** How long the gateway took to join the upstream group (see docs/gateway.md#placeholders). */
+    /** How long the gateway took to join the upstream group (see docs/internals/gateway.md#placeholders). */
     readonly waitedMs: number;
     readonly disconnectedMemberIds: readonly string[];
   };

@@ -1,4 +1,4 @@
-/** The stages that a request passes through. See "Path of a request" in docs/architecture.md. */
+/** The stages that a request passes through. See "Path of a request" in docs/internals/architecture.md. */
 
 import { apiByKey } from '../wire/apis.ts';
 import type { Handler } from './dispatch.ts';

@@ -1,4 +1,4 @@
-/** Limits on the requests that Headgate decodes. See docs/limits.md. */
+/** Limits on the requests that Headgate decodes. See docs/reference/limits.md. */
 
 import type { RequestOf } from '../wire/apis.ts';
 

@@ -1,7 +1,7 @@
 /**
  * The tagged fields that direct mode adds to StreamsGroupHeartbeat, ApiVersions and the member
  * metadata record. Kafka's schemas lack them, and other readers skip them. They have the highest
- * tags, so they end their message. See docs/formats.md#direct-mode.
+ * tags, so they end their message. See docs/internals/formats.md#direct-mode.
  */
 
 import { javaHashCode } from '../../machines/model/ids.ts';

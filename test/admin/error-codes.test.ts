@@ -74,7 +74,7 @@ describe('the code of an admin error', () => {
     await fixture.open();
     const { components } = JSON.parse((await fixture.request('/openapi.json')).body);
     expect(components.schemas.Error.properties.code.examples).to.deep.equal(HTTP_ERROR_CODES);
-    const page = readFileSync(join(projectRoot, 'docs/admin-api.md'), 'utf8');
+    const page = readFileSync(join(projectRoot, 'docs/reference/admin-api.md'), 'utf8');
     expect(page.match(/(?<=^\| `)\w+(?=` \| \d{3} \|)/gm)).to.deep.equal(HTTP_ERROR_CODES);
   });
 });

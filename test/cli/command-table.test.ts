@@ -6,7 +6,7 @@ import { buildProgram } from '../../src/cli/program.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { projectRoot } from '../support/oracle.ts';
 
-const PAGE = join(projectRoot, 'docs/cli.md');
+const PAGE = join(projectRoot, 'docs/reference/cli.md');
 const HEADING = '| Command | Purpose |\n|---|---|\n';
 const TABLE = /^\| Command \| Purpose \|\n(\|.*\n)+/m;
 
@@ -21,7 +21,7 @@ function rowsOf(command: Command, path: readonly string[] = []): readonly string
   return [`| \`${[...path, ...operands].join(' ')}\` | ${purpose} |\n`];
 }
 
-describe('docs/cli.md', () => {
+describe('docs/reference/cli.md', () => {
   it('lists every command as the help describes it', () => {
     const table = HEADING + rowsOf(buildProgram(new FakeIo())).join('');
     const read = () => readFileSync(PAGE, 'utf8');

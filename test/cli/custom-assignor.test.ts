@@ -92,8 +92,10 @@ describe('a coordinator with a custom assignor', () => {
   });
 
   it('is documented with examples that select only enabled assignors', () => {
-    const page = readFileSync(join(projectRoot, 'docs', 'custom-assignors.md'), 'utf8');
-    const findAll = (pattern: RegExp) => [...page.matchAll(pattern)].map(([, text = '']) => text);
+    const page = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8');
+    const section = page.split(/^## /m).find((text) => text.startsWith('Custom assignors')) ?? '';
+    const findAll = (pattern: RegExp) =>
+      [...section.matchAll(pattern)].map(([, text = '']) => text);
     const lists = findAll(/group\.streams\.assignors=([\w,]+)/g).map((text) => text.split(','));
     const selected = [...new Set(findAll(/--set streams\.assignor\.name=(\w+)/g))];
     expect(selected).to.deep.equal(['nvme_first', 'highly_available']);

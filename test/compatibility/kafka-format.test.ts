@@ -98,7 +98,7 @@ function* rowsOf(kafka: FakeKafka): Generator<Row> {
   }
 }
 
-/** Follows docs/formats.md, for a partition in which no key has been written twice. */
+/** Follows docs/internals/formats.md, for a partition in which no key has been written twice. */
 function checksumOf(kafka: FakeKafka, shard: number): number {
   const length = (hex: string) => (hex.length / 2).toString(16).padStart(8, '0');
   return [...rowsOf(kafka)]

@@ -105,7 +105,10 @@ export const OPERATION_PROBES: Record<string, Probe> = {
   async declarations({ root }) {
     const read = (file: string) => readFile(join(root, file), 'utf8');
     const code = withoutComments(await readSource(root));
-    const metrics = (await read('docs/metrics.md')).matchAll(/\b(headgate_\w+)(?:\{([\w,]+)\})?/g);
+    // Releases up to 0.7.0 have all pages in one folder.
+    const folder = existsSync(join(root, 'docs/reference')) ? 'docs/reference' : 'docs';
+    const page = await read(`${folder}/metrics.md`);
+    const metrics = page.matchAll(/\b(headgate_\w+)(?:\{([\w,]+)\})?/g);
     return {
       metrics: new Set(
         [...metrics].flatMap(([, name = '', labels]) => [

@@ -5,9 +5,9 @@ import { settingNames, settingsByName } from '../../src/config/definitions.ts';
 import { renderSettingsDocs } from '../../src/config/settings-docs.ts';
 
 describe('renderSettingsDocs()', () => {
-  it('matches docs/settings.md', () => {
-    const written = readFileSync('docs/settings.md', 'utf8');
-    expect(written, 'run: headgate config --markdown > docs/settings.md').to.equal(
+  it('matches docs/reference/settings.md', () => {
+    const written = readFileSync('docs/reference/settings.md', 'utf8');
+    expect(written, 'run: headgate config --markdown > docs/reference/settings.md').to.equal(
       renderSettingsDocs(),
     );
   });

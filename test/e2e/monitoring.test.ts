@@ -218,7 +218,7 @@ describe('monitoring', function () {
       const variables = dashboard.templating.list.map(({ query }) => query);
       // A finding has a series only while it lasts, so its kind is checked against the manual.
       const findings = Array.from(
-        readDocs('diagnosis.md').matchAll(/^\| `(\w+)` \| (?:info|warning|error)/gm),
+        readDocs('reference/diagnosis.md').matchAll(/^\| `(\w+)` \| (?:info|warning|error)/gm),
         ([, kind]) => `\nheadgate_group_findings{kind="${kind}"} 1`,
       );
       expect(
@@ -232,7 +232,7 @@ describe('monitoring', function () {
     });
 
     it('exports exactly the metrics that the manual lists', () => {
-      const documented = new Set(readDocs('metrics.md').match(/\bheadgate_\w+/g));
+      const documented = new Set(readDocs('reference/metrics.md').match(/\bheadgate_\w+/g));
       const exported = new Set(metricNames(scraped + scrapedWithKafkaStore));
       expect([...exported].filter((name) => name.startsWith('headgate_'))).to.have.members([
         ...documented,

@@ -222,7 +222,7 @@ export function kafkaStoreCases(cluster: () => ClusterAccess): void {
     }));
 }
 
-/** Registers the same tests for a secured cluster, with only the ACLs of docs/kafka-store.md. */
+/** Registers the same tests for a secured cluster, with only the ACLs of docs/security.md#headgates-acls. */
 export function securedKafkaStoreCases(cluster: () => SecureCluster): void {
   const access = () => ({
     bootstrap: cluster().secureBootstrap,

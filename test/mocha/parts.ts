@@ -7,8 +7,7 @@ export const STEPS = ['check', 'unit', 'processes', 'applications', 'direct-mode
 /** Each area with the paths that it tests. */
 export const AREAS: Readonly<Record<string, RegExp>> = {
   models: /^(machines|actors|src\/ha)\//,
-  assignors:
-    /^(workers\/|bench\/|src\/cli\/bench|docs\/(assignors|custom-assignors|cli|examples\/nvme))/,
+  assignors: /^(workers\/|bench\/|src\/cli\/bench|docs\/(reference\/assignors|examples\/nvme))/,
   java: /^src\/java\//,
   console: /^src\/(admin|console|lag|history)\//,
   diagnosis: /^src\/(admin|lag|history)\//,

@@ -260,7 +260,7 @@ describe('placement model', () => {
     }
   });
 
-  // The checker does not excuse these pauses of docs/guarantees.md, so a search reports them.
+  // The checker does not excuse these pauses of docs/internals/protocol.md, so a search reports them.
   for (const [id, seed, task, pauseMs] of [
     ['earlyHandover', 5147, '0_1', 2500],
     ['earlyHandover', 5570, '0_2', 2000],

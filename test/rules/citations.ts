@@ -52,9 +52,7 @@ export function readCitations(): ReadonlyMap<string, readonly string[]> {
 
 /** Returns `FILE: ID` for each cited id that has no definition. */
 export function readUndefinedCitations(): readonly string[] {
-  const manual = ['assignors.md', 'cli.md']
-    .map((page) => readFileSync(join(projectRoot, 'docs', page), 'utf8'))
-    .join('\n');
+  const manual = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8');
   const defined = new Set([
     ...LISTS.flatMap(readRules).map(({ id }) => id),
     // The manual defines the invariants and quality metrics that `assign` and `bench assign` report.

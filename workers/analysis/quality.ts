@@ -11,7 +11,7 @@ const INDEX = Object.fromEntries(QUALITY_METRICS.map((name, index) => [name, ind
 
 /**
  * Computes the quality metrics of an assignment and writes them to `workspace.quality`.
- * docs/assignors.md defines the metrics, whose names are public JSON keys. workers/buffer/layout.ts
+ * docs/reference/assignors.md defines the metrics, whose names are public JSON keys. workers/buffer/layout.ts
  * defines the workspace arrays and the terms used here.
  */
 export function computeQualityMetrics(workspace: InputAndResult, tally: Tally): void {

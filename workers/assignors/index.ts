@@ -1,5 +1,5 @@
 /**
- * The built-in assignors. See docs/assignors.md for their goals, and ../buffer/layout.ts for the
+ * The built-in assignors. See docs/reference/assignors.md for their goals, and ../buffer/layout.ts for the
  * arrays and terms that they share.
  */
 

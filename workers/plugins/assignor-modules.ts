@@ -53,7 +53,7 @@ const FAILING_GROUPS_MAX = 1_000;
 const IDLE_EXIT_LOG_INTERVAL_MS = 60_000;
 
 /**
- * Hosts the custom assignors (docs/custom-assignors.md).
+ * Hosts the custom assignors (docs/reference/assignors.md#custom-assignors).
  *
  * Each module runs in its own process and handles one group at a time, so a faulty module delays
  * only the groups that selected it, and only for a bounded time. After a failed call the process is

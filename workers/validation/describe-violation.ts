@@ -15,7 +15,7 @@ import {
  * Describes the first invariant that the per-member task lists violate, or returns undefined. This
  * is the slow path of `findViolation`, used after the fast check fails or if any member is stale.
  * Messages identify tasks, members and processes by their encoded numbers. The keys H1 to H7 are
- * defined in docs/assignors.md.
+ * defined in docs/reference/assignors.md.
  *
  * @param promisesQuotas Whether to check the active task quotas (H7).
  */

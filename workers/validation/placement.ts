@@ -14,7 +14,7 @@ export type Placement = {
  * the per-member lists is checked here, so the caller must then run `findViolation`.
  *
  * @returns Undefined if the result was written. Otherwise, a description that begins with the key
- *   of the violated invariant, such as H2 (see docs/assignors.md).
+ *   of the violated invariant, such as H2 (see docs/reference/assignors.md).
  */
 export function applyPlacement(
   workspace: InputAndResult,

@@ -3,7 +3,7 @@ import { countTasks } from '../buffer/task-order.ts';
 import { describeViolation } from './describe-violation.ts';
 
 /**
- * Validates a result against the invariants H1 to H7 of docs/assignors.md. It checks the task lists
+ * Validates a result against the invariants H1 to H7 of docs/reference/assignors.md. It checks the task lists
  * that members will receive and relies on none of the assignor's counters. A fast pass decides
  * validity, and {@link describeViolation} produces the message.
  *

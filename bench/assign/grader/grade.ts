@@ -18,7 +18,7 @@ export type Grade = {
   readonly rules: Readonly<Record<string, number>>;
   /** The first violation of each invariant. */
   readonly examples: Readonly<Record<string, string>>;
-  /** The quality metrics, under keys such as Q1 that docs/assignors.md defines. */
+  /** The quality metrics, under keys such as Q1 that docs/reference/assignors.md defines. */
   readonly q: Metrics;
   /** The best possible values of the balance metrics. */
   readonly best?: Metrics;

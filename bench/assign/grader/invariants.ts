@@ -1,4 +1,4 @@
-// Checks the invariants H1 to H7, which docs/assignors.md defines.
+// Checks the invariants H1 to H7, which docs/reference/assignors.md defines.
 
 import type { Assignment } from '../cases.ts';
 import { countBy, type Group, type Process, type Replica, ROLES, type Task } from './group.ts';

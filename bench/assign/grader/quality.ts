@@ -1,4 +1,4 @@
-// Computes the quality metrics of an assignment. docs/cli.md defines their public keys.
+// Computes the quality metrics of an assignment. docs/reference/assignors.md defines their public keys.
 
 import {
   countBy,

@@ -1,5 +1,5 @@
 # A Kafka Streams application whose static members keep their state on volumes, and stop without a drain.
-# It connects through the gateway, and needs these group configs (docs/applications.md#faster-takeovers):
+# It connects through the gateway, and needs these group configs (docs/failures.md#a-crash-or-a-failed-host):
 #
 #   headgate groups config inventory --set streams.num.standby.replicas=1 --set streams.takeover.timeout.ms=4000 --set streams.takeover.standby.required=false --set streams.rack.aware.assignment.tags=node
 apiVersion: apps/v1

@@ -162,7 +162,7 @@ const isStateful = ({ figures }: AssignorSuccess) => figures.statefulTasks > 0;
 const hadOwners = ({ figures }: AssignorSuccess) => figures.held > 0;
 const hadStatefulOwners = ({ figures }: AssignorSuccess) => figures.statefulHeld > 0;
 
-/** The rows of the metrics table. Labels such as Q1 identify the metrics in docs/assignors.md. */
+/** The rows of the metrics table. Labels such as Q1 identify the metrics in docs/reference/assignors.md. */
 const METRIC_ROWS: readonly MetricRow[] = [
   {
     name: 'active tasks moved',

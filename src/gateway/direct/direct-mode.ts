@@ -24,7 +24,7 @@ export type DirectModeDependencies = Omit<IdentityLoansDependencies, 'mayLend'> 
     readonly directory?: InstanceDirectory | undefined;
   };
 
-/** The gateway's part in direct mode. See docs/direct-mode.md. */
+/** The gateway's part in direct mode. See docs/internals/gateway.md#direct-mode. */
 export type DirectMode = {
   readonly loans: IdentityLoans;
   readonly cutOffGroups: CutOffGroups;

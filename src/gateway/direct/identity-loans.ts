@@ -46,7 +46,7 @@ const NO_BORROWERS: ReadonlySet<string> = new Set();
  * be granted until then.
  *
  * A shard's new owner inherits the loan of a group whose members all hold an identity. A recall would
- * stop them if this owner crashed or could not be reached. See docs/direct-mode.md#how-it-works.
+ * stop them if this owner crashed or could not be reached. See docs/internals/gateway.md#direct-mode.
  */
 export class IdentityLoans implements GroupWatcher {
   /** How often a lent identity has been replaced. */

@@ -1,7 +1,7 @@
 /**
  * Translates offset errors into codes that a Kafka Streams client can recover from. The gateway
  * commits as its own upstream group member, the placeholder, so a broker's membership errors do not
- * concern the client. See docs/gateway.md#placeholders.
+ * concern the client. See docs/internals/gateway.md#placeholders.
  */
 
 import type { ErrorName } from '../../../machines/model/errors.ts';

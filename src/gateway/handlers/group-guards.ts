@@ -36,7 +36,7 @@ type GuardAction = 'forward' | 'reject' | 'close' | { readonly response: Handler
 const REBALANCE_TIMEOUT_SINCE = 1;
 /**
  * The time limit for converting an empty group. The conversion may have to wait while the gateway's
- * own member joins the upstream group (see docs/gateway.md#placeholders).
+ * own member joins the upstream group (see docs/internals/gateway.md#placeholders).
  */
 const CONVERSION_TIMEOUT_MS = 10_000;
 

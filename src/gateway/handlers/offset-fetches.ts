@@ -109,7 +109,7 @@ async function validateGroup(
     topics: topics ?? null,
   });
   // Members, unlike admin clients, must wait until the gateway has joined the upstream group (see
-  // docs/gateway.md#placeholders). Older versions carry no member id, so members are also
+  // docs/internals/gateway.md#placeholders). Older versions carry no member id, so members are also
   // recognized by `requireStable`, which consumers always set.
   const needsPlaceholder = memberError === 'NONE' && (memberId !== null || requireStable);
   const validation = needsPlaceholder ? placeholders.checkOffsetAccess(groupId) : memberError;

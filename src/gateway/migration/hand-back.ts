@@ -22,7 +22,7 @@ type Expected = { readonly member: Member; heardAtMs: number; upstreamId?: strin
 /**
  * Returns a group of classic members to the cluster. The members rejoin upstream while the
  * placeholder keeps the rebalance open, so that the leader sees who owns every task. See
- * docs/mixed-groups.md#hand-back.
+ * docs/internals/mixed-groups.md#hand-back.
  */
 export class HandBack {
   /** True once the wait for members has ended. Those that have not rejoined are being fenced. */

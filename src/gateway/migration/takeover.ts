@@ -1,4 +1,4 @@
-/** Moves a running classic group to the gateway. See docs/mixed-groups.md#takeover. */
+/** Moves a running classic group to the gateway. See docs/internals/mixed-groups.md#takeover. */
 
 import type { TakeoverRequest } from '../../../machines/migration/commands.ts';
 import type { ApiError } from '../../../machines/model/errors.ts';

@@ -54,7 +54,7 @@ const CONFLICT_ERRORS: readonly number[] = [
 
 /**
  * Joins placeholders to their upstream groups, with bounded concurrency and retries. A placeholder
- * is the member through which the gateway commits offsets (see docs/gateway.md#placeholders).
+ * is the member through which the gateway commits offsets (see docs/internals/gateway.md#placeholders).
  */
 export class PlaceholderJoiner {
   private readonly deps: PlaceholderJoinerDependencies;

@@ -61,7 +61,7 @@ const OUTAGE_FAILURES_TO_WARN = 3;
 
 /**
  * The member that the gateway keeps in one upstream group in order to commit offsets (see
- * docs/gateway.md#placeholders). This class runs its state machine and executes the actions. Calls
+ * docs/internals/gateway.md#placeholders). This class runs its state machine and executes the actions. Calls
  * to {@link join} and {@link leave} must not overlap, and never reject.
  */
 export class Placeholder {

@@ -1,6 +1,6 @@
 /**
  * The JoinGroup and SyncGroup contents of a placeholder, which is the classic member that a gateway
- * keeps in the upstream group in order to commit offsets. See docs/gateway.md#placeholders.
+ * keeps in the upstream group in order to commit offsets. See docs/internals/gateway.md#placeholders.
  */
 
 import {

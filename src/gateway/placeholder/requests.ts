@@ -1,6 +1,6 @@
 /**
  * The classic group protocol requests of a placeholder, which is the member that the gateway keeps
- * in an upstream group in order to commit offsets. See docs/gateway.md#placeholders.
+ * in an upstream group in order to commit offsets. See docs/internals/gateway.md#placeholders.
  */
 
 import { CLASSIC_PROTOCOL_TYPE } from '../../../machines/model/classic-metadata.ts';

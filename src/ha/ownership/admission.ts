@@ -40,7 +40,7 @@ const REMEDIES = {
 
 /**
  * Decides whether this instance may own shards and whose assignments it obeys. See "Admission" in
- * docs/high-availability.md.
+ * docs/internals/high-availability.md.
  */
 export class Admission {
   readonly #options: AdmissionOptions;

@@ -53,7 +53,7 @@ const SUSPECT_AFTER_MS = 1_000;
 
 /**
  * Keeps a shard loaded exactly while the instance group assigns it to this instance and the lease is
- * held. See docs/high-availability.md.
+ * held. See docs/internals/high-availability.md.
  */
 export class ShardOwnership implements ShardDirectory {
   readonly selfId: string;

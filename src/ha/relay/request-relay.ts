@@ -63,7 +63,7 @@ const REBALANCE_HOLD_MS = 10_000;
 
 /**
  * Sends each request that consults a shard to the shard's owner. This class runs on the receiver,
- * which is the instance that holds the client's socket. See docs/high-availability.md.
+ * which is the instance that holds the client's socket. See docs/internals/high-availability.md.
  *
  * A connection's later requests wait until a relayed request has completed, as they do on a broker.
  * Only streams heartbeats are pipelined: their order matters only within their group, whose requests

@@ -58,7 +58,7 @@ const WATCH_INTERVAL_MS = 60_000;
 const IDLE_MS_MAX = 3_600_000;
 
 /**
- * Records the history of the Streams groups that the cluster coordinates. See docs/history.md.
+ * Records the history of the Streams groups that the cluster coordinates. See docs/reference/history.md.
  *
  * Exchanges are queued and processed in short time slices, in the order of their responses. When a
  * limit is reached, history is lost and requests are unaffected.

@@ -1,4 +1,4 @@
-/** Handlers for the classic members of a streams group. See docs/mixed-groups.md. */
+/** Handlers for the classic members of a streams group. See docs/internals/mixed-groups.md. */
 
 import { randomUUID } from 'node:crypto';
 import type { ClassicRequest } from '../../../machines/migration/commands.ts';

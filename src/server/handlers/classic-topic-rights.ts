@@ -1,6 +1,6 @@
 /**
  * Applies topic rights to the classic members of a streams group. Their requests carry no topology,
- * so they are checked against the group's. See docs/gateway-authorization.md#classic-members.
+ * so they are checked against the group's. See docs/internals/gateway.md#classic-members.
  */
 
 import type { ClassicAssignment } from '../../../machines/model/classic-metadata.ts';

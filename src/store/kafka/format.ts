@@ -1,5 +1,5 @@
 /**
- * The stored format of the Kafka store, which is described in docs/formats.md. Every later
+ * The stored format of the Kafka store, which is described in docs/internals/formats.md. Every later
  * release must be able to read it.
  *
  * The rest of Headgate addresses stored data by the LevelDB keys of `layout.ts`, which are called

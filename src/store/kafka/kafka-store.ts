@@ -20,7 +20,7 @@ import {
 } from './topics.ts';
 import { shardProducer } from './transactional-producer.ts';
 
-/** The state of a deployment, kept in upstream topics. See docs/kafka-store.md. */
+/** The state of a deployment, kept in upstream topics. See docs/reference/gateway.md#the-kafka-store. */
 export type KafkaStore = {
   readonly storeId: string;
   readonly recordLog: KafkaLog;

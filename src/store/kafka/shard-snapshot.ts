@@ -226,6 +226,6 @@ export function damagedShardError(
   shard: number,
   reason: string,
 ): StoreError {
-  const text = `Shard ${shard} of the topic ${names.stateTopic} is damaged (${reason}). Restore a backup, or accept the loss with "headgate store repair", which deletes the groups of this shard. See "Lost records" in docs/kafka-store.md.`;
+  const text = `Shard ${shard} of the topic ${names.stateTopic} is damaged (${reason}). Restore a backup, or accept the loss with "headgate store repair", which deletes the groups of this shard. See "Lost records" in docs/recovery.md.`;
   return new StoreError('damaged', text);
 }

@@ -175,7 +175,7 @@ export class StoreClient {
     });
     const [metadata] = topics;
     if (metadata === undefined || metadata.errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION) {
-      const text = `the topic ${topic} has been deleted. See "Deleted topics" in docs/kafka-store.md.`;
+      const text = `the topic ${topic} has been deleted. See "Deleted topics" in docs/recovery.md.`;
       throw new MissingTopicError(text, MISSING_TOPIC_TIMEOUT_MS);
     }
     checkErrorCode(metadata.errorCode, topicAcl(topic));

@@ -110,7 +110,7 @@ async function createTopic(
 ): Promise<void> {
   const action = `create the topic ${topic}`;
   const rejection = (reasons: string) => {
-    const text = `Cannot ${action}: the cluster rejects it (${reasons}). For a new store, lower offsets.topic.num.partitions if the cluster limits partitions, or change ha.name if it has a naming rule. Otherwise, create the topic yourself with ${client.shardCount} partitions and cleanup.policy=${cleanupPolicy}. See "Topics" in docs/kafka-store.md.`;
+    const text = `Cannot ${action}: the cluster rejects it (${reasons}). For a new store, lower offsets.topic.num.partitions if the cluster limits partitions, or change ha.name if it has a naming rule. Otherwise, create the topic yourself with ${client.shardCount} partitions and cleanup.policy=${cleanupPolicy}. See "Topics" in docs/reference/gateway.md.`;
     return new StoreError('misconfigured', singleLineMessage(text));
   };
   /** Returns the cluster's objection, or undefined if the topic exists. */
@@ -156,7 +156,7 @@ async function createTopic(
         if (factor === BROKER_DEFAULT)
           omitted.unshift('the replication factor', 'min.insync.replicas');
         if (omitted.length > 0) {
-          const text = `The topic ${topic} has the broker's defaults for ${omitted.join(', ')}, because the cluster rejects Headgate's values (${lastObjections()}). Set the closest values that it allows. See "Topics" in docs/kafka-store.md.`;
+          const text = `The topic ${topic} has the broker's defaults for ${omitted.join(', ')}, because the cluster rejects Headgate's values (${lastObjections()}). Set the closest values that it allows. See "Topics" in docs/reference/gateway.md.`;
           log?.warn({ topic }, singleLineMessage(text));
         }
         return awaitTopic(client, topic);

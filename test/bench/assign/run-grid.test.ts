@@ -66,9 +66,7 @@ describe('runGrid()', () => {
   });
 
   it('returns only keys that the manual explains', () => {
-    const manual = ['docs/cli.md', 'docs/assignors.md']
-      .map((page) => readFileSync(join(projectRoot, page), 'utf8'))
-      .join('\n');
+    const manual = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8');
     const [row] = report.rows;
     const keys = Object.keys({ ...report.summary, ...row, ...row?.loopHoldsMs, ...row?.quality });
     expect(keys.filter((key) => !manual.includes(`\`${key}\``))).to.deep.equal([]);

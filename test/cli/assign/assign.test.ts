@@ -67,14 +67,14 @@ describe('headgate assign', () => {
     expect(lines()).to.have.length(23);
   });
 
-  it('uses the metric names in docs/assignors.md', async () => {
+  it('uses the metric names in docs/reference/assignors.md', async () => {
     const [a, b, c] = SAMPLE_PROBLEM.members;
     saveProblem({ ...SAMPLE_PROBLEM, members: [a, { ...b, offsets: { '0': { '1': 5 } } }, c] });
     await assign();
     const names = lines()
       .slice(lines().findIndex(([name]) => name === 'METRIC') + 1, -1)
       .map(([first = '', second = '']) => (first === '' ? second : first));
-    const docs = readFileSync(join(projectRoot, 'docs/assignors.md'), 'utf8')
+    const docs = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8')
       .replaceAll('| ... ', '| ')
       .replace('by a tag', 'by zone');
     expect(names).to.have.length(16);
@@ -111,7 +111,7 @@ describe('headgate assign', () => {
       },
     ]);
     expect(answers[0].figures).to.include({ moved: 1, leastMoved: 1, copiesBuilt: 0 });
-    const docs = readFileSync(join(projectRoot, 'docs/assignors.md'), 'utf8');
+    const docs = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8');
     const [
       {
         assignor: _,

@@ -32,7 +32,7 @@ type Properties = Readonly<Record<string, string>>;
 
 extended(() => {
   // Each test continues with the running application that the previous one has left.
-  describe('the three steps of docs/applications.md, with SASL_SSL and ACLs', function () {
+  describe('the three steps of docs/migration.md, with SASL_SSL and ACLs', function () {
     this.bail(true);
     let secure: SecureCluster;
     let headgate: MeteredGateway;

@@ -151,7 +151,7 @@ describe("the Kafka store's topics", () => {
     it('are reported with the configs that they lack', async () => {
       rejectIf(({ configs }) => configs.some(({ name }) => name.startsWith('retention.')));
       expect((await open(0)).instance.log.texts('warn')).to.deep.equal([
-        `The topic ${JOURNAL_TOPIC} has the broker's defaults for retention.ms, retention.bytes, because the cluster rejects Headgate's values (POLICY_VIOLATION: Ask the admins). Set the closest values that it allows. See "Topics" in docs/kafka-store.md.`,
+        `The topic ${JOURNAL_TOPIC} has the broker's defaults for retention.ms, retention.bytes, because the cluster rejects Headgate's values (POLICY_VIOLATION: Ask the admins). Set the closest values that it allows. See "Topics" in docs/reference/gateway.md.`,
       ]);
     });
 

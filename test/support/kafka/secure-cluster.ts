@@ -13,7 +13,7 @@ export const GATEWAY_ACLS: readonly Acl[] = [
   ['DESCRIBE', 'TOPIC', '*'],
 ];
 
-/** The ACLs of docs/kafka-store.md. */
+/** The ACLs for the Kafka store, from docs/security.md#headgates-acls. */
 export const STORE_ACLS: readonly Acl[] = [
   ...['headgate-state', 'headgate-journal'].flatMap((topic) =>
     (['CREATE', 'READ', 'WRITE', 'DESCRIBE_CONFIGS'] as const).map(

@@ -19,9 +19,9 @@ const first: Assignor = async ({ tasks, members: [member] }) => {
 export default first;
 `;
 
-/** Returns the first example in docs/custom-assignors.md. */
+/** Returns the first example in docs/reference/assignors.md. */
 function moduleOfDocs(): string {
-  const text = readFileSync(join(projectRoot, 'docs/custom-assignors.md'), 'utf8');
+  const text = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8');
   const [, code = ''] = /```js\n([\s\S]*?)```/.exec(text) ?? [];
   return code;
 }
@@ -60,7 +60,7 @@ describe('the headgate/assignor types of the installed package', function () {
     expect(await typeErrors('wrong.mts', wrong)).to.match(/^wrong\.mts.*'actives'/);
   });
 
-  it('check the JSDoc-annotated example in docs/custom-assignors.md', async () => {
+  it('check the JSDoc-annotated example in docs/reference/assignors.md', async () => {
     const text = moduleOfDocs();
     expect(await typeErrors('mine.mjs', text)).to.equal('');
     const wrong = text.replace('standbysPerTask', 'standbyCount');

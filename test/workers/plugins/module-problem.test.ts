@@ -290,9 +290,9 @@ describe('an assignor module', () => {
   });
 });
 
-describe('the example in docs/custom-assignors.md', () => {
+describe('the example in docs/reference/assignors.md', () => {
   it('satisfies the invariants when all members take new tasks (H1 to H6)', async () => {
-    const text = readFileSync(join(projectRoot, 'docs/custom-assignors.md'), 'utf8');
+    const text = readFileSync(join(projectRoot, 'docs/reference/assignors.md'), 'utf8');
     const [, code = ''] = /^```js\n(.*?)^```$/ms.exec(text) ?? [];
     const url = `data:text/javascript,${encodeURIComponent(code)}`;
     const { default: assign } = (await import(url)) as { default: Assignor };

@@ -91,7 +91,7 @@ monitoring:
     enabled: false
     labels: {}
 
-# Other settings of docs/settings.md, such as `log.level: debug`. A list is joined with commas.
+# Other settings of docs/reference/settings.md, such as `log.level: debug`. A list is joined with commas.
 settings: {}
 
 # Settings that are secrets or files (*.location), each from the key of a Secret:

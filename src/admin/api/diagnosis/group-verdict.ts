@@ -1,4 +1,4 @@
-/** Sums up a group's diagnosis in a word, under either protocol. docs/diagnosis.md explains the words. */
+/** Sums up a group's diagnosis in a word, under either protocol. docs/reference/diagnosis.md explains the words. */
 
 import type { LagSample } from '../../../lag/types.ts';
 import type { ClassicGroupRow, Finding, FindingKind, GroupRow, GroupVerdict } from '../types.ts';

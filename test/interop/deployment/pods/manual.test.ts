@@ -93,7 +93,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
 
   it('takes a backup', async () => {
     const token = `kubectl get secret headgate-admin -o 'jsonpath={.data.admin-token}' | base64 -d`;
-    const backup = commandsOf('kubernetes', 'store backup');
+    const backup = commandsOf('recovery', 'port-forward');
     await cluster.shell(`export HEADGATE_ADMIN_TOKEN=$(${token})\n${backup}`);
     await cluster.shell('headgate store verify headgate.backup');
     expect(readFileSync(join(cluster.folder, 'headgate.backup')).length).to.be.above(1_000);
@@ -101,8 +101,8 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
 
   it('upgrades the chart, and rotates the peer secret', async () => {
     const outcome = await observe(async () => {
-      await follow('kubernetes', 'values --wait\n');
-      await follow('kubernetes', 'peerSecret.name');
+      await follow('operations', 'values --wait\n');
+      await follow('operations', 'peerSecret.name');
       await settle('headgate');
     });
     expect(outcome).to.deep.include({ starts: 0, tasksAtStop: [] });
@@ -172,7 +172,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
 
   it('stops all instances, while direct mode keeps processing', async () => {
     const startMs = Date.now();
-    await follow('kubernetes', 'replicas=0');
+    await follow('operations', 'replicas=0');
     expect(await cluster.pods('headgate')).to.deep.equal([]);
     const waitMs = await progress.catchUp('payments', startMs);
     console.log(`      longest wait: ${(waitMs / 1_000).toFixed(1)} s in direct mode`);
@@ -195,7 +195,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
     const hosts = ['headgate.default.svc', 'headgate'];
     writeIdentity(cluster.folder, 'tls', authority.issue('headgate', { hosts }));
     writeFileSync(join(cluster.folder, 'ca.crt'), authority.cert);
-    await follow('kubernetes', 'create secret tls');
+    await follow('operations', 'create secret tls');
     await cluster.shell(`
       for app in ${APPLICATIONS.join(' ')}; do
         path='{.spec.template.spec.containers[0].env[?(@.name=="STREAMS_PROPERTIES")].value}'
@@ -205,7 +205,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
         kubectl scale deployment/$app --replicas=3
       done`);
     await Promise.all(APPLICATIONS.map((id) => progress.catchUp(id, 0)));
-    const configs = await follow('kubernetes', '--command-config');
+    const configs = await follow('operations', '--command-config');
     expect(configs).to.match(/streams\.num\.standby\.replicas +1\b/);
   });
 });

@@ -115,7 +115,7 @@ extendedSuite(
       const isStable = async () =>
         (await cluster.shell(`${GROUPS} why ${APP}`)).includes('Healthy');
       await waitFor('a stable group', isStable, progress.waiting(APP));
-      await cluster.shell(commandsOf('kubernetes', 'replicas=0'));
+      await cluster.shell(commandsOf('operations', 'replicas=0'));
       await cluster.shell(`kubectl scale deployment/${APP} --replicas=2`);
       // This outlasts the default timeout of the drain.
       await sleep(25_000);

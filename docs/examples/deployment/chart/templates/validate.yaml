@@ -71,7 +71,7 @@ brokers.nodeIds has {{ int . }}, whose port {{ $port }} is {{ get $owners $port 
 {{- else if and (eq $field "settings") (kindIs "map" $value) }}
 settings.{{ $name }} is a map; expected a whole name such as "log.level". With --set, write 'settings.log\.level=debug'.
 {{- else if not $type }}
-{{ $field }} has the unknown setting {{ quote $name }}. See docs/settings.md.
+{{ $field }} has the unknown setting {{ quote $name }}. See docs/reference/settings.md.
 {{- else if hasKey $reserved $name }}
 {{ $field }} must not have {{ $name }}. {{ with get $reserved $name }}Use {{ . }}.{{ else }}The chart runs a gateway with store=kafka on the pod's address.{{ end }}
 {{- else if eq $field "secretSettings" }}

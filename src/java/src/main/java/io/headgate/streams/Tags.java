@@ -3,7 +3,7 @@ package io.headgate.streams;
 import java.util.List;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
 
-/** The tagged fields that direct mode adds to Kafka's messages. See docs/direct-mode.md. */
+/** The tagged fields that direct mode adds to Kafka's messages. See docs/internals/formats.md. */
 final class Tags {
   /** In a heartbeat: the application's records pass through a gateway. */
   static final int THROUGH_GATEWAY = 9_997;
