@@ -25,6 +25,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { VERSION } from '../../src/lib/version.ts';
 import { Build, SERVER_WAIT } from '../compatibility/build.ts';
 import { extended } from '../support/extended.ts';
+import { MarkdownPages } from '../support/markdown-pages.ts';
 import { projectRoot } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
@@ -138,6 +139,13 @@ describe(`installation on Node.js ${process.versions.node}`, () => {
   describe('from npm pack', () => {
     testCommands();
 
+    it('contains every file and heading that its pages link to', () => {
+      const pages = new MarkdownPages(installation.packageRoot);
+      const packed = pages.under('.');
+      expect(packed).to.include('docs/reference/settings.md');
+      expect(packed.flatMap((page) => pages.brokenLinks(page))).to.deep.equal([]);
+    });
+
     it('does not contain the output of deleted source files', () => {
       expect(existsSync(join(installation.packageRoot, STALE_OUTPUT))).to.equal(false);
     });
@@ -200,7 +208,10 @@ describe(`installation on Node.js ${process.versions.node}`, () => {
     });
 
     it("runs the manual's example of the state machines, in strict TypeScript", async () => {
-      const manual = await readFile(join(project, 'node_modules/headgate/docs/library.md'), 'utf8');
+      const manual = await readFile(
+        join(project, 'node_modules/headgate/docs/reference/library.md'),
+        'utf8',
+      );
       const [, source = '', stdout] =
         /^## State machines$.*?^```ts\n(.*?)^```\s+```text\n(.*?)^```/ms.exec(manual) ?? [];
       await writeFile(join(project, 'rebalance.mts'), source);
