@@ -130,7 +130,7 @@ export function copyMemberTransient(
     taskOffsets: state.taskOffsets,
     taskEndOffsets: state.taskEndOffsets,
     reportedAtMs: state.reportedAtMs,
-    hasLaggingReplica: state.hasLaggingReplica,
+    hasLaggingTask: state.hasLaggingTask,
     tasksChangedAtMs: state.tasksChangedAtMs,
     roleChange: state.roleChange,
     heartbeatVersion: state.heartbeatVersion,

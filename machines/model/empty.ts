@@ -79,7 +79,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   taskOffsets: [],
   taskEndOffsets: [],
   reportedAtMs: undefined,
-  hasLaggingReplica: false,
+  hasLaggingTask: false,
   tasksChangedAtMs: undefined,
   roleChange: undefined,
   heartbeatVersion: undefined,

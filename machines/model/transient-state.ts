@@ -38,8 +38,11 @@ export type MemberTransientState = {
   readonly taskEndOffsets: readonly TaskOffset[];
   /** Wall-clock time at which the member last reported `taskOffsets` or `taskEndOffsets`. */
   readonly reportedAtMs: number | undefined;
-  /** Whether the last reported offsets showed a standby or warm-up that is behind or not yet open. */
-  readonly hasLaggingReplica: boolean;
+  /**
+   * Whether the last reported offsets showed an active task that is being restored, or a standby or
+   * warm-up that is behind or not yet open.
+   */
+  readonly hasLaggingTask: boolean;
   /** Wall-clock time at which the member's tasks last changed. It is recorded only if the topology has state. */
   readonly tasksChangedAtMs: number | undefined;
   /**

@@ -63,7 +63,10 @@ export function handoverIntervalOf(builder: DecisionBuilder, { memberId, state }
 }
 
 /** Without warm-ups, nothing acts on a member's progress, so frequent reports are of no use. */
-function usesProgress({ behaviour, settings }: DecisionContext): boolean {
+export function usesProgress({
+  behaviour,
+  settings,
+}: Pick<DecisionContext, 'behaviour' | 'settings'>): boolean {
   return behaviour.placement.tracksLag && settings.numWarmupReplicas > 0;
 }
 
@@ -101,7 +104,7 @@ function mayRescue(builder: DecisionBuilder, memberId: string): boolean {
  */
 export function taskOffsetIntervalOf(
   { group, transient, context }: DecisionBuilder,
-  { hasLaggingReplica, tasksChangedAtMs }: MemberTransientState,
+  { hasLaggingTask, tasksChangedAtMs }: MemberTransientState,
   isAwaited: boolean,
 ): number {
   const { taskOffsetIntervalMs } = context.settings;
@@ -113,7 +116,7 @@ export function taskOffsetIntervalOf(
       transient.connectionLoss?.suspect !== undefined ||
       transient.silenceWatch?.findings.removal !== undefined ||
       (transient.silenceWatch?.findings.evidence?.samples.length ?? 0) > 0);
-  return usesProgress(context) && (isAwaited || hasLaggingReplica || hasNewTasks || isCompared)
+  return usesProgress(context) && (isAwaited || hasLaggingTask || hasNewTasks || isCompared)
     ? Math.min(RESTORING_REPORT_INTERVAL_MS, taskOffsetIntervalMs)
     : taskOffsetIntervalMs;
 }

@@ -8,6 +8,9 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { invalidateRefinement } from './cached-refinement.ts';
 import { sumRestoringLags } from './reports.ts';
 
+type Reporter = Pick<Member, 'assigned'> &
+  Pick<MemberTransientState, 'taskOffsets' | 'taskEndOffsets'>;
+
 /** Stores a report, and what later heartbeats need to know about it in constant time. */
 export function recordReport(
   builder: DecisionBuilder,
@@ -20,9 +23,10 @@ export function recordReport(
   const stored = builder.transientOf(memberId);
   const { taskOffsets = stored.taskOffsets, taskEndOffsets = stored.taskEndOffsets } = report;
   const reporter = { assigned, taskOffsets, taskEndOffsets };
-  const hasLaggingReplica =
-    behaviour.placement.tracksLag && hasLagging(reporter, acceptableRecoveryLag);
-  builder.updateMemberTransient(memberId, { ...report, hasLaggingReplica });
+  const hasLaggingTask =
+    behaviour.placement.tracksLag &&
+    (hasLaggingReplica(reporter, acceptableRecoveryLag) || hasUnfinishedRestoration(reporter));
+  builder.updateMemberTransient(memberId, { ...report, hasLaggingTask });
   const isRestoring =
     behaviour.placement.prefersBestCopy &&
     classic === undefined &&
@@ -42,12 +46,8 @@ export function recordReport(
  * Whether the report fails to show an acceptable lag for one of the member's replicas. An unknown
  * end offset counts too, because a replica that has yet to start looks like one of an empty changelog.
  */
-function hasLagging(
-  {
-    assigned: { standby, warmup },
-    taskOffsets,
-    taskEndOffsets,
-  }: Pick<Member, 'assigned'> & Pick<MemberTransientState, 'taskOffsets' | 'taskEndOffsets'>,
+function hasLaggingReplica(
+  { assigned: { standby, warmup }, taskOffsets, taskEndOffsets }: Reporter,
   acceptableRecoveryLag: bigint,
 ): boolean {
   const replicaCount = countTasks(standby) + countTasks(warmup);
@@ -60,4 +60,17 @@ function hasLagging(
     if (!isLagAcceptable(lagBetween(offsets.get(task), end), acceptableRecoveryLag)) return true;
   }
   return ends.size < replicaCount;
+}
+
+/**
+ * Whether the report shows an active task with any records left to restore. The acceptable lag does
+ * not apply, or the end of a restoration would be reported up to a regular interval late.
+ */
+function hasUnfinishedRestoration({ assigned, taskOffsets, taskEndOffsets }: Reporter): boolean {
+  const isActive = (subtopologyId: string, partition: number): boolean =>
+    hasTask(assigned.active, subtopologyId, partition);
+  const ends = offsetsByTask(taskEndOffsets, isActive);
+  if (ends.size === 0) return false;
+  const offsets = offsetsByTask(taskOffsets, isActive);
+  return [...ends].some(([task, end]) => !isLagAcceptable(lagBetween(offsets.get(task), end), 0n));
 }

@@ -93,7 +93,7 @@ function orders(): GroupView {
         taskEndOffsets: [],
         reportedAtMs: 1,
         heartbeatVersion: 1,
-        hasLaggingReplica: false,
+        hasLaggingTask: false,
         tasksChangedAtMs: undefined,
         acknowledged: true,
         onShortInterval: true,
