@@ -10,6 +10,7 @@ import type {
   JudgedTask,
   Lag,
   LagResponse,
+  Progress,
   TaskLag,
   TaskVerdict,
   Verdict,
@@ -34,6 +35,7 @@ export type Circumstances = {
 /** The time that a task with old records gets for its first commit. */
 const FIRST_COMMIT_DUE_MS = 120_000;
 const NAMED_TASKS_MAX = 3;
+const NOT_LATE: readonly Progress[] = ['idle', 'keepingUp', 'stopped', 'unknown'];
 const OK: TaskVerdict = { severity: 'ok', cause: null };
 
 const info = (cause: Cause | null): TaskVerdict => ({ severity: 'info', cause });
@@ -41,6 +43,9 @@ const warning = (cause: Cause | null): TaskVerdict => ({ severity: 'warning', ca
 
 export function judgeTask(task: TaskLag, facts: Circumstances, nowMs: number): TaskVerdict {
   const { progress } = task;
+  const isRestoring = facts.restoration !== 'none' && facts.restoration !== 'possible';
+  // The lag takes over a minute to show that a task does not run, and never does without input.
+  if (isRestoring && NOT_LATE.includes(progress) && !isUnreadable(task)) return info('restoring');
   if (progress === 'idle') return OK;
   if (progress === 'neverCommitted') return judgeFirstCommit(task, facts, nowMs);
   const isStalled = progress === 'stalled';
@@ -95,6 +100,15 @@ function doubt(cause: SilenceableCause, { silenced }: Circumstances): TaskVerdic
   return silenced.includes(cause) ? info(cause) : warning(cause);
 }
 
+/** Whether a restoration that has no warning keeps records waiting for longer than a commit does. */
+export function isDelayedByRestoration({ cause, progress, partitions }: JudgedTask): boolean {
+  return (
+    cause === 'restoring' &&
+    !NOT_LATE.includes(progress) &&
+    partitions.some(({ waiting }) => waiting === 'work' || waiting === 'unknown')
+  );
+}
+
 export function isRestorationStuck({ cause }: TaskVerdict): boolean {
   return cause === 'blockedRestoration' || cause === 'stalledRestoration';
 }
@@ -114,6 +128,7 @@ function isUnreadable({ progress, partitions }: TaskLag): boolean {
  *
  * @param obstacle What prevents the whole group from running, however small its lag is.
  * @param absence A sign that the tasks have stopped running, which their lag cannot show yet.
+ * @param restoring The ids of the tasks that are being restored, which need not have been sampled.
  */
 export function verdictOf(
   subject: string,
@@ -121,16 +136,23 @@ export function verdictOf(
   total: Lag,
   obstacle?: string,
   absence?: string,
+  restoring: readonly string[] = [],
 ): Verdict {
   if (obstacle !== undefined)
     return { severity: 'warning', text: `${subject} cannot run: ${obstacle}.` };
-  const clause = (predicate: string, matches: (task: JudgedTask) => boolean): string[] => {
-    const ids = tasks.filter(matches).map(({ task }) => task);
+  const clauseFor = (predicate: string, ids: readonly string[]): string[] => {
     if (ids.length === 0) return [];
     const names = ids.length > NAMED_TASKS_MAX ? formatCount(ids.length, 'task') : ids.join(', ');
     const plural = predicate.replace(/^is /, 'are ').replace(/^has /, 'have ');
     return [`${names} ${ids.length === 1 ? predicate : plural}`];
   };
+  const restoringIds = new Set(restoring);
+  const others = tasks.filter(({ task }) => !restoringIds.has(task));
+  const clause = (predicate: string, matches: (task: JudgedTask) => boolean): string[] =>
+    clauseFor(
+      predicate,
+      others.filter(matches).map(({ task }) => task),
+    );
   const severity = tasks.some((task) => task.severity === 'warning') ? 'warning' : 'info';
   const say = (opening: string, clauses: readonly string[]): Verdict => ({
     severity,
@@ -155,7 +177,9 @@ export function verdictOf(
     ...clause('is blocked by an open transaction', ({ isBlocked }) => isBlocked),
     ...clause('is falling behind', ({ progress }) => progress === 'fallingBehind'),
   ];
-  if (trouble.length > 0) return say(`${subject} is not keeping up: `, trouble);
+  const restorations = clauseFor('is being restored', restoring);
+  if (trouble.length > 0)
+    return say(`${subject} is not keeping up: `, [...trouble, ...restorations]);
   const doubts = [
     ...clause('has no known progress', ({ progress }) => progress === 'unknown'),
     ...clause(
@@ -163,6 +187,7 @@ export function verdictOf(
       (task) => task.progress === 'neverCommitted' && !isIdleOrSkipping(task),
     ),
   ];
+  if (restorations.length > 0) return say(`${subject} is waiting: `, [...restorations, ...doubts]);
   const unsure = `Cannot tell whether ${subject} is keeping up`;
   if (absence !== undefined) return say(`${unsure}: `, [absence]);
   if (total.records === null) return say(unsure, []);

@@ -27,6 +27,8 @@ export type GroupHealth = {
   readonly stalledTasks: number | null;
   /** Absent if the group's lag is not sampled. */
   readonly deletedRecords?: number | undefined;
+  /** The tasks whose records wait for a restoration. A classic group does not report any. */
+  readonly restoringTasks?: number | null;
   /** Absent for a classic group. */
   readonly pauses?: { readonly taskMs: number; readonly incomplete: number };
 };
@@ -69,6 +71,11 @@ const FAMILIES: readonly Family[] = [
     'headgate_group_stalled_tasks',
     'Tasks whose records have waited too long for a commit',
     ({ stalledTasks }) => [{ value: stalledTasks }],
+  ],
+  [
+    'headgate_group_restoring_tasks',
+    'Tasks whose records are overdue because their state is being restored',
+    ({ restoringTasks }) => [{ value: restoringTasks ?? null }],
   ],
   [
     'headgate_group_deleted_records_total',
@@ -156,7 +163,10 @@ export class PerGroupMetrics {
     for (const groupId of groupsMax === 0 ? [] : groupIds) {
       const group = yield* this.#health(groupId);
       if (group === undefined) continue;
-      const isInTrouble = group.severity === 'warning' || group.severity === 'error';
+      const isInTrouble =
+        group.severity === 'warning' ||
+        group.severity === 'error' ||
+        (group.restoringTasks ?? 0) > 0;
       const groupClass = isInTrouble ? 0 : group.members === 0 ? 2 : 1;
       const rank = ranks[2 * groupClass + (incumbents.has(groupId) ? 0 : 1)] as GroupHealth[];
       if (rank.length < groupsMax) rank.push(group);

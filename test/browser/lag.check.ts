@@ -157,6 +157,40 @@ describe('a stalled task in the console', () => {
   });
 });
 
+describe('a restoration in the console', () => {
+  let page: Page;
+  withPage((opened) => {
+    page = opened;
+  });
+  const { lagSimulation } = stallingInput('none');
+  const server = withServer({ 'lag.sample.interval.ms': '200' }, { lagSimulation });
+
+  it('is shown in the banner and in the Lag and Tasks views for as long as it is reported', async () => {
+    const group = server.group('orders', { topology: COUNT_TOPOLOGY });
+    const member = await group.join('orders-1');
+    await group.settle();
+    await page.goto(server.url('/#/groups/orders/overview'));
+    const banner = page.getByLabel('Diagnosis');
+    await see(banner, /^Healthy/);
+    await group.report(member, [{ subtopologyId: '1', partitions: [3, 4] }], 100n, 50_100n);
+    await see(banner, /^Waiting: 2 tasks on orders-1 are paused/);
+    await expectAccessible(page, 'overview-restoring');
+    await page.goto(server.url('/#/groups/orders/lag'));
+    await see(page.getByLabel('Lag summary'), '1_3, 1_4 are being restored');
+    await page.goto(server.url('/#/groups/orders/tasks?task=1_3'));
+    await see(rows(page, 'Processes'), '2 restoring');
+    await see(page.getByLabel('Task details').getByRole('definition').first(), 'Restoring');
+    await see(page.getByLabel('Task lag'), 'Restoring');
+    await expectAccessible(page, 'tasks-restoring');
+    await link(page, 'By task').click();
+    const restoring = rows(page, 'Tasks').filter({ hasText: 'Restoring' });
+    await expectCount(restoring, 2);
+    await group.report(member, [], 0n, 0n);
+    await expectCount(restoring, 0);
+    await see(banner, /^Healthy/);
+  });
+});
+
 /** Minutes 20 to 25 are unknown, and minutes 40 to 43 have no sample. */
 function afterAnHour(real: LagResponse, kinds: readonly Progress[]): LagResponse {
   const total: Lag = {

@@ -1,5 +1,5 @@
 import type { ClientConnection } from '../../src/client/connection.ts';
-import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
+import { expectAccepted, type MemberTasks, ScriptedMember } from '../../src/client/member.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 /** A group whose members act only when a test tells them to. Each member is its own process. */
@@ -47,9 +47,18 @@ export class ScriptedGroup {
   }
 
   /** Reports the same changelog position for each of a member's warm-up tasks. */
-  async reportWarmups(member: ScriptedMember, position: bigint, end: bigint): Promise<void> {
+  reportWarmups(member: ScriptedMember, position: bigint, end: bigint): Promise<void> {
+    return this.report(member, member.owned.warmupTasks, position, end);
+  }
+
+  async report(
+    member: ScriptedMember,
+    tasks: MemberTasks['activeTasks'],
+    position: bigint,
+    end: bigint,
+  ): Promise<void> {
     const offsets = (offset: bigint) =>
-      member.owned.warmupTasks.flatMap(({ subtopologyId, partitions }) =>
+      tasks.flatMap(({ subtopologyId, partitions }) =>
         [...partitions].map((partition) => ({ subtopologyId, partition, offset })),
       );
     const response = await this.#connection.request('StreamsGroupHeartbeat', {

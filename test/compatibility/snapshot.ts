@@ -20,7 +20,7 @@ const ENUM_PATH =
  * pins the holds, and `assignments.json` the codes of those reasons.
  */
 const TIMING_DEPENDENT =
-  /\.silent\b|^\$(\.live\..*|\[\]\.waitingFor\[\])\.holds?\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = |^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks|deleted_records_total)\{/;
+  /\.silent\b|^\$(\.live\..*|\[\]\.waitingFor\[\])\.holds?\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = |^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks|restoring_tasks|deleted_records_total)\{/;
 
 /** Never recorded either: a transition's cause is a sentence, unlike a journal entry's. */
 const PROSE = /\.(definition|transitions)\[\]\.cause = /;

@@ -39,7 +39,7 @@ import {
 import { configView } from './views/config.ts';
 import { GroupViews } from './views/groups.ts';
 import { HistoryViews } from './views/history.ts';
-import { LAG_QUERY, lagView, troubledTasks } from './views/lag.ts';
+import { countDelayedByRestoration, LAG_QUERY, lagView, troubledTasks } from './views/lag.ts';
 import { MACHINE_EVENTS_QUERY } from './views/machine-events.ts';
 import { machinesView } from './views/machines.ts';
 import { tasksView } from './views/tasks.ts';
@@ -95,7 +95,13 @@ export class ConsoleApi {
     if ('inputs' in subject) return yield* classicHealth(groupId, this.#dependencies);
     const input = yield* this.#groups.diagnosisInput(subject);
     const diagnosis = yield* diagnose(input, NO_NAMES);
-    return groupHealth(groupId, diagnosis, subject.group.members.size, input.observed?.lag);
+    const isRestoring = diagnosis.findings.some(({ kind }) => kind === 'restoringTask');
+    return {
+      ...groupHealth(groupId, diagnosis, subject.group.members.size, input.observed?.lag),
+      restoringTasks: isRestoring
+        ? yield* countDelayedByRestoration(groupId, this.#dependencies)
+        : 0,
+    };
   }
 
   routes(): readonly Route[] {

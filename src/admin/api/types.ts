@@ -71,6 +71,7 @@ export type FindingKind =
   | 'skewedLoad'
   | 'loadBalancingBlocked'
   | 'emptyGroup'
+  | 'restoringTask'
   | 'stalledTask'
   | 'blockedTask'
   | 'fallingBehind'
@@ -257,6 +258,8 @@ export type TasksResponse = MembersResponse & {
   readonly silent?: readonly number[];
   /** Omitted if there are none. */
   readonly troubled?: readonly TroubledTask[];
+  /** The other active tasks whose state is being restored. Omitted if there are none. */
+  readonly restoring?: readonly string[];
 };
 
 /** `GET /api/config?group=`, sorted by name. `source` is a config source of DescribeConfigs. */

@@ -19,6 +19,7 @@ const DEFAULT_ROWS = 30;
 /** The most tasks that the admin API returns. */
 const TASKS_MAX = 100_000;
 const LAG_FINDINGS: readonly FindingKind[] = [
+  'restoringTask',
   'stalledTask',
   'neverCommitted',
   'lagUnknown',

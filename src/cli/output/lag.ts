@@ -156,7 +156,8 @@ function lagCells(lag: Lag, nowMs: number): string[] {
 }
 
 function formatProgress(task: TaskLagRow, nowMs: number): string {
-  const { progress, progressSinceMs, isBlocked } = task;
+  const { progress, progressSinceMs, isBlocked, cause } = task;
+  if (cause === 'restoring') return 'restoring';
   const isTrouble = progress === 'stalled' || progress === 'fallingBehind';
   const text = isBlocked ? 'blocked' : PROGRESS_TEXT[progress];
   // The trouble began before a sample showed it, and perhaps long before the first one.

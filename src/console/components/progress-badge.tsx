@@ -15,10 +15,14 @@ export const PROGRESS: Readonly<Record<Progress, readonly [label: string, tone: 
 type Props = { readonly progress: Progress; readonly cause?: Cause | null | undefined };
 
 export function progressLabel({ progress, cause }: Props): string {
+  if (cause === 'restoring') return 'Restoring';
   return cause === 'openTransaction' ? 'Blocked' : (PROGRESS[progress]?.[0] ?? progress);
 }
 
+function progressTone({ progress, cause }: Props): string {
+  return cause === 'restoring' ? 'error' : (PROGRESS[progress]?.[1] ?? 'neutral');
+}
+
 export function ProgressBadge(props: Props) {
-  const tone = PROGRESS[props.progress]?.[1] ?? 'neutral';
-  return <span class={`badge ${tone}`}>{progressLabel(props)}</span>;
+  return <span class={`badge ${progressTone(props)}`}>{progressLabel(props)}</span>;
 }

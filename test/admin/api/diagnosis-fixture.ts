@@ -119,6 +119,10 @@ export class ObservedGroup {
     };
   }
 
+  get dependencies() {
+    return { ...dependenciesOf(this.group), lag: this.lag, observer: this.#observer };
+  }
+
   get headline(): string {
     const { severity, headline } = overviewOf(this.group, this.views);
     return `[${severity}] ${headline}`;

@@ -280,6 +280,7 @@ describe('diagnosis of lag', () => {
     }
     observed.setLag({ 1: ['stalled', 7_000] });
     expect(observed.findings).to.deep.equal([
+      'info restoringTask: 0_1 on orders-1-t1 is paused while its state is being restored, with 50,000 changelog records to go',
       `info stalledTask: ${STALL}; its state is being restored, with 50,000 records to go`,
     ]);
     await pass(observed, 10);

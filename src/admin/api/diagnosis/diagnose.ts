@@ -23,6 +23,7 @@ import {
 import { withOutage } from './outage-finding.ts';
 import { placementFindings } from './placement-findings.ts';
 import { refusedJoin, withLoginAdvice } from './refusal-finding.ts';
+import { restorationFinding } from './restoration-finding.ts';
 import { doubtfulUpdate, hasStaleMembers, withdrawnTopics } from './rollout-findings.ts';
 import { sharedProcessFinding } from './shared-processes.ts';
 import {
@@ -32,7 +33,7 @@ import {
   stoppedFindings,
   streamsStop,
 } from './stop-cause.ts';
-import { type ExplainedTask, judgeTasks, streamsOwnership } from './task-verdicts.ts';
+import { type ExplainedTask, judgeStreamsGroup } from './task-verdicts.ts';
 import { withStandaloneAdvice } from './topic-findings.ts';
 import { warmupFinding } from './warmup-finding.ts';
 
@@ -47,11 +48,16 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
   const { group, observed, settings, nowMs } = input;
   const context = { ...input, names: names ?? (yield* namesOf(group)) };
   const isEmpty = group.members.size === 0;
-  const tasks = yield* explainTasks(input);
+  const { tasks, restoring } = yield* judgeStreamsGroup(
+    input,
+    observed?.tasks ?? [],
+    observed?.moves,
+  );
   const drafts = isEmpty ? emptyFindings(context, tasks) : yield* runningFindings(context, tasks);
   const all = [
     failingInstance(observed?.failing ?? [], availableMembers(group), nowMs),
     deletedRecords(observed?.lag, nowMs),
+    restorationFinding(restoring, context),
     ...withLoginAdvice(drafts),
   ];
   const naming = { names: { nameOf: (id: string) => context.names.labelOf(id) }, nowMs };
@@ -67,16 +73,6 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
     severity === 'warning' || severity === 'error' || findings[0]?.kind === 'missingTopics';
   const news = isEmpty && !isNews ? streamsStop(context).text : text;
   return { severity, headline: `${group.state}: ${news.replace(/\.$/, '')}.`, findings };
-}
-
-/** Returns the judged tasks of a group, or none if all of them keep up. */
-export function* explainTasks(
-  input: Pick<DiagnosisInput, 'group' | 'transient' | 'observed' | 'settings' | 'nowMs'>,
-): Work<readonly ExplainedTask[]> {
-  const { observed, settings, nowMs } = input;
-  if (observed === undefined || observed.tasks.length === 0) return [];
-  const ownership = yield* streamsOwnership(input, observed.moves);
-  return yield* judgeTasks(observed.tasks, ownership, settings, nowMs);
 }
 
 /** An empty group waits for nothing, whatever transient state its last member left behind. */

@@ -35,6 +35,7 @@ const PLACES = [
   'restartLoop',
   'failingApplication',
   // Members that the group waits for
+  'restoringTask',
   'drainSuspended',
   'drainStalled',
   'drainForgotten',

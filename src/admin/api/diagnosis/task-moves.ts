@@ -82,14 +82,14 @@ export function* updateMoves(
       .filter(({ progress }) => progress === 'stalled' || progress === 'neverCommitted')
       .map(({ task }) => task),
   );
-  if (tracked.moves === undefined && stalled.size === 0) return;
+  const restoring = yield* restoringTasks(view);
+  if (tracked.moves === undefined && restoring.size === 0) return;
   tracked.moves ??= new Map();
   const { moves } = tracked;
   for (const [task, { startedAtMs }] of moves) {
     if (nowMs - startedAtMs > MOVE_GRACE_MS && !stalled.has(task)) moves.delete(task);
     yield;
   }
-  const restoring = yield* restoringTasks(view);
   for (const task of new Set([...moves.keys(), ...restoring.keys()])) {
     const [move, report] = [moves.get(task), restoring.get(task)];
     if (report !== undefined) {

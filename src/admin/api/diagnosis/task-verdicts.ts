@@ -9,7 +9,12 @@ import type { LagReader } from '../../../lag/ports.ts';
 import type { JudgedTask, Progress, TaskLag } from '../../../lag/types.ts';
 import { type Circumstances, judgeTask } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
-import { type RestorationReport, restoringTasks } from './restoring-tasks.ts';
+import {
+  isConclusive,
+  type ReportContext,
+  type RestorationReport,
+  restoringTasks,
+} from './restoring-tasks.ts';
 import { pollPeriodMaxMs, showsSlowThread } from './slow-threads.ts';
 import {
   classicMove,
@@ -19,7 +24,8 @@ import {
   type Move,
 } from './task-moves.ts';
 
-const NOTABLE: readonly Progress[] = ['stalled', 'fallingBehind', 'neverCommitted', 'unknown'];
+const LATE: readonly Progress[] = ['stalled', 'fallingBehind', 'neverCommitted'];
+const NOTABLE: readonly Progress[] = [...LATE, 'unknown'];
 /** A report follows the task offset interval by up to a heartbeat interval, and is noticed by a scan. */
 const REPORT_MARGIN_MS = 30_000;
 
@@ -36,7 +42,7 @@ export type Ownership = {
   readonly isClassic: boolean;
   readonly hasMembers: boolean;
   readonly holdings: ReadonlyMap<string, Holding>;
-  readonly restoring: ReadonlyMap<string, RestorationReport>;
+  readonly restoring: ReadonlyMap<string, RestorationReport & { readonly isConclusive: boolean }>;
   readonly moveOf: (task: TaskLag) => Move | undefined;
 };
 
@@ -46,14 +52,45 @@ export type ExplainedTask = JudgedTask & {
   readonly restoringRecords: number | undefined;
 };
 
+export type Judgement = {
+  readonly tasks: readonly ExplainedTask[];
+  /** The active tasks that are being restored and have no warning, whether or not they were sampled. */
+  readonly restoring: ReadonlyMap<string, RestorationReport>;
+};
+
 /** Returns a group's tasks if any of them could have a finding. Building them is costly. */
 export function tasksOfNote(lag: LagReader, groupId: string): readonly TaskLag[] {
   const counts = lag.total(groupId)?.progress;
   return NOTABLE.some((progress) => counts?.[progress]) ? (lag.sample(groupId)?.tasks ?? []) : [];
 }
 
-export function* streamsOwnership(
+/** Judges the given tasks of a streams group, and finds its restorations, which need no lag sample. */
+export function* judgeStreamsGroup(
+  context: ReportContext,
+  sampled: readonly TaskLag[],
+  moves: ReadonlyMap<string, Move> | undefined,
+): Work<Judgement> {
+  const reports = new Map(
+    yield* mapInSteps(yield* restoringTasks(context), ([task, report]) => {
+      const movedAtMs = moves?.get(task)?.lastAtMs;
+      return [task, { ...report, isConclusive: isConclusive(report, movedAtMs, context) }] as const;
+    }),
+  );
+  const restoring = new Map([...reports].filter(([, report]) => report.isConclusive));
+  if (sampled.length === 0) return { tasks: [], restoring };
+  const ownership = yield* streamsOwnership(context, reports, moves);
+  const tasks = yield* judgeTasks(sampled, ownership, context.settings, context.nowMs);
+  for (const { task, severity, cause } of tasks) {
+    const report = reports.get(task);
+    if (severity === 'warning') restoring.delete(task);
+    else if (cause === 'restoring' && report !== undefined) restoring.set(task, report);
+  }
+  return { tasks, restoring };
+}
+
+function* streamsOwnership(
   view: GroupView,
+  restoring: Ownership['restoring'],
   moves: ReadonlyMap<string, Move> | undefined,
 ): Work<Ownership> {
   const { group, transient } = view;
@@ -76,7 +113,6 @@ export function* streamsOwnership(
     });
     yield;
   }
-  const restoring = yield* restoringTasks(view);
   const moveOf = ({ task }: TaskLag) => moves?.get(task);
   return { isClassic: false, hasMembers: group.members.size > 0, holdings, restoring, moveOf };
 }
@@ -121,7 +157,9 @@ export function* judgeTasks(
     if (holding === undefined) return 'none';
     if (keepsRestarting(moveOf(task)?.restoration, nowMs) && task.progress === 'stalled')
       return 'stalled';
-    if (!restoring.has(task.task)) return holding.mayRestore(task) ? 'possible' : 'none';
+    const report = restoring.get(task.task);
+    if (report === undefined) return holding.mayRestore(task) ? 'possible' : 'none';
+    if (!report.isConclusive && !LATE.includes(task.progress)) return 'none';
     if (isAdvancing(task)) return 'advancing';
     return advancingOwners.has(holding.memberId) ? 'waiting' : 'stalled';
   };
@@ -151,9 +189,13 @@ export function* judgeTasks(
         : hasCommits,
       silenced,
     };
+    const verdict = judgeTask(task, facts, nowMs);
+    // Until a commit is overdue, the sampler assumes that a task processes at its input rate.
+    const isPaused = verdict.cause === 'restoring' && (task.workRecords ?? 0) > 0;
     return {
       ...task,
-      ...judgeTask(task, facts, nowMs),
+      ...verdict,
+      ...(isPaused && { processingRate: 0, catchUpMs: null }),
       ownerId: holding?.memberId,
       move: { ...move, startedAtMs },
       restoringRecords: restoring.get(task.task)?.records,

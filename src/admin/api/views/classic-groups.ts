@@ -24,6 +24,7 @@ type Dependencies = Pick<
   | 'classic'
   | 'migrations'
   | 'observer'
+  | 'behaviour'
   | 'outage'
   | 'refusals'
   | 'settings'

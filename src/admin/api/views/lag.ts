@@ -3,6 +3,7 @@ import { lagBetween, offsetsByTask } from '../../../../machines/model/lag.ts';
 import { forEachTask, taskKey } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
+import { selectSubject } from '../../../lag/inputs.ts';
 import type { LagReader } from '../../../lag/ports.ts';
 import { addLag, completeTotal, NO_LAG, unknownLag } from '../../../lag/totals.ts';
 import type {
@@ -16,7 +17,7 @@ import type {
   TaskLagRow,
 } from '../../../lag/types.ts';
 import { withUncountedRecords } from '../../../lag/uncounted-records.ts';
-import { subjectOf, verdictOf } from '../../../lag/verdict.ts';
+import { isDelayedByRestoration, subjectOf, verdictOf } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { limit, type QueryValues, text } from '../../parameters.ts';
@@ -25,12 +26,12 @@ import { absenceOf } from '../diagnosis/diagnose-classic.ts';
 import { toClause } from '../diagnosis/finding.ts';
 import {
   classicOwnership,
-  type ExplainedTask,
+  type Judgement,
+  judgeStreamsGroup,
   judgeTasks,
-  streamsOwnership,
   tasksOfNote,
 } from '../diagnosis/task-verdicts.ts';
-import type { GroupRow, TroubledTask } from '../types.ts';
+import type { GroupRow, TasksResponse } from '../types.ts';
 import { namesOf } from './members.ts';
 
 export const LAG_QUERY = {
@@ -42,7 +43,7 @@ export const LAG_QUERY = {
 
 type Dependencies = Pick<
   AdminDependencies,
-  'coordinator' | 'classic' | 'migrations' | 'observer' | 'settings' | 'lag' | 'clock'
+  'coordinator' | 'classic' | 'migrations' | 'observer' | 'settings' | 'behaviour' | 'lag' | 'clock'
 >;
 type Holders = { owner: TaskLagRow['owner']; readonly replicas: ReplicaLag[] };
 type Subtotal = {
@@ -60,7 +61,7 @@ export function* lagView(
   const { lag, classic, clock } = dependencies;
   const subject = requireSubject(groupId, dependencies);
   const sample = lag.sample(groupId);
-  const judged = yield* judge(groupId, sample?.tasks ?? [], dependencies);
+  const { tasks: judged, restoring } = yield* judge(groupId, sample?.tasks ?? [], dependencies);
   const holders = yield* 'inputs' in subject
     ? findClassicHolders(classic?.group(groupId))
     : findHolders(subject);
@@ -100,7 +101,11 @@ export function* lagView(
     'inputs' in subject ? absenceOf(groupId, owners, dependencies) : changeSince(sample, subject);
   const name = subjectOf(groupId, query);
   const taskIds = new Set(selected.map(({ task }) => task));
-  const verdict = verdictOf(name, selected, total, obstacle, absence);
+  const restoringIds = [...restoring.keys()].filter((task) => {
+    const subtopologyId = task.slice(0, task.lastIndexOf('_'));
+    return isSelected({ task, subtopologyId }, holders.get(task)?.owner, query);
+  });
+  const verdict = verdictOf(name, selected, total, obstacle, absence, restoringIds);
   return {
     nowMs: clock.nowMs(),
     measuredAtMs: sample?.measuredAtMs ?? null,
@@ -135,25 +140,47 @@ export function lagSummary(
 export function* troubledTasks(
   groupId: string,
   dependencies: Dependencies,
-): Work<{ readonly troubled?: readonly TroubledTask[] }> {
-  const troubled = (yield* judge(groupId, tasksOfNote(dependencies.lag, groupId), dependencies))
+): Work<Pick<TasksResponse, 'troubled' | 'restoring'>> {
+  const { tasks, restoring } = yield* judge(
+    groupId,
+    tasksOfNote(dependencies.lag, groupId),
+    dependencies,
+  );
+  const troubled = tasks
     .filter(({ severity }) => severity === 'warning')
     .map(({ task, progress, cause }) => ({ task, progress, cause }));
-  return troubled.length === 0 ? {} : { troubled };
+  return {
+    ...(troubled.length > 0 && { troubled }),
+    ...(restoring.size > 0 && { restoring: [...restoring.keys()] }),
+  };
+}
+
+/** Counts the tasks whose records wait for a restoration. Returns null if no lag is known to tell. */
+export function* countDelayedByRestoration(
+  groupId: string,
+  dependencies: Dependencies,
+): Work<number | null> {
+  const sample = dependencies.lag.sample(groupId);
+  const { tasks } = yield* judge(groupId, sample?.tasks ?? [], dependencies);
+  const count = tasks.filter(isDelayedByRestoration).length;
+  return count > 0 || typeof sample?.records === 'number' ? count : null;
 }
 
 function* judge(
   groupId: string,
-  tasks: readonly TaskLag[],
+  sampled: readonly TaskLag[],
   dependencies: Dependencies,
-): Work<readonly ExplainedTask[]> {
-  if (tasks.length === 0) return [];
-  const { classic, observer, settings, clock } = dependencies;
-  const subject = requireSubject(groupId, dependencies);
-  const ownership = yield* 'inputs' in subject
-    ? classicOwnership(classic?.group(groupId))
-    : streamsOwnership(subject, observer?.of(subject).moves);
-  return yield* judgeTasks(tasks, ownership, settings.group(groupId), clock.nowMs());
+): Work<Judgement> {
+  const { coordinator, classic, observer, behaviour, clock } = dependencies;
+  const subject = selectSubject(coordinator.view(groupId), () => classic?.subject(groupId));
+  const [settings, nowMs] = [dependencies.settings.group(groupId), clock.nowMs()];
+  if (subject !== undefined && !('inputs' in subject)) {
+    const context = { ...subject, behaviour, settings, nowMs };
+    return yield* judgeStreamsGroup(context, sampled, observer?.of(subject).moves);
+  }
+  if (sampled.length === 0) return { tasks: [], restoring: new Map() };
+  const ownership = yield* classicOwnership(classic?.group(groupId));
+  return { tasks: yield* judgeTasks(sampled, ownership, settings, nowMs), restoring: new Map() };
 }
 
 /** Operators delete topics on the strength of the verdict, so it must not be about other inputs. */
@@ -172,7 +199,7 @@ function obstacleOf({ group, transient }: GroupView): string | undefined {
 }
 
 function isSelected(
-  { task, subtopologyId }: TaskLag,
+  { task, subtopologyId }: Pick<TaskLag, 'task' | 'subtopologyId'>,
   owner: Holders['owner'] | undefined,
   query: QueryValues<typeof LAG_QUERY>,
 ): boolean {

@@ -58,7 +58,8 @@ function TaskLags({ lag }: { readonly lag: LagResponse }) {
   const columns = lagColumns<Row & TaskLagRow>('Task', [
     {
       title: 'Progress',
-      sortKey: ({ progress }) => Object.keys(PROGRESS).indexOf(progress),
+      sortKey: ({ progress, cause }) =>
+        Object.keys(PROGRESS).indexOf(cause === 'restoring' ? 'stopped' : progress),
       cell: ({ progress, cause }) => <ProgressBadge progress={progress} cause={cause} />,
     },
     {

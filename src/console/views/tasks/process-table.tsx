@@ -12,6 +12,7 @@ import { formatCount, formatNumber } from '../../lib/format.ts';
 import { searchTerms } from '../../lib/member-search.ts';
 import { ROLE_LABELS, ROLES, type Role } from '../../lib/roles.ts';
 import { placementsOf, STATUS_LABELS } from './placements.ts';
+import { troublesByTask } from './task-status.tsx';
 
 type Row = ReturnType<typeof processRows>[number];
 
@@ -85,8 +86,10 @@ export function ProcessTable({ assignment }: { readonly assignment: TasksRespons
   );
 }
 
-function processRows({ processes, members, tasks, silent = [], troubled = [] }: TasksResponse) {
-  const labels = new Map(troubled.map((row) => [row.task, progressLabel(row)]));
+function processRows({ processes, members, tasks, silent = [], ...troubles }: TasksResponse) {
+  const labels = new Map(
+    Array.from(troublesByTask(troubles), ([task, row]) => [task, progressLabel(row)]),
+  );
   const placements = Map.groupBy(
     tasks
       .flatMap((task) => placementsOf(task, members))

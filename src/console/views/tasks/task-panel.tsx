@@ -9,7 +9,7 @@ import { useShortcut } from '../../lib/use-shortcut.ts';
 import { ownerNames } from './placements.ts';
 import { TaskHistory } from './task-history.tsx';
 import { TaskLag } from './task-lag.tsx';
-import { TaskStatus } from './task-status.tsx';
+import { TaskStatus, troublesByTask } from './task-status.tsx';
 
 type Props = {
   readonly groupId: string;
@@ -20,7 +20,7 @@ type Props = {
 export function TaskPanel({
   groupId,
   task,
-  assignment: { tasks, members, acceptableRecoveryLag, troubled },
+  assignment: { tasks, members, acceptableRecoveryLag, ...troubles },
 }: Props) {
   const panel = useRef<HTMLElement>(null);
   const opener = useRef<Element | null>(null);
@@ -64,7 +64,7 @@ export function TaskPanel({
                 <TaskStatus
                   row={row}
                   members={members}
-                  trouble={troubled?.find((other) => other.task === task)}
+                  trouble={troublesByTask(troubles).get(task)}
                 />
               </dd>
             </div>

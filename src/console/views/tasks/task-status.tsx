@@ -1,10 +1,21 @@
-import type { MemberRow, TaskRow, TroubledTask } from '../../../admin/api/types.ts';
+import type { MemberRow, TaskRow, TasksResponse, TroubledTask } from '../../../admin/api/types.ts';
 import { ProgressBadge } from '../../components/progress-badge.tsx';
 import { Text } from '../../components/text.tsx';
 import { formatNumber } from '../../lib/format.ts';
 import { isOnTarget } from './placements.ts';
 
 type Props = { readonly row: TaskRow; readonly members: readonly MemberRow[] };
+
+/** Indexes the tasks that have a warning or are being restored. */
+export function troublesByTask({
+  troubled = [],
+  restoring = [],
+}: Pick<TasksResponse, 'troubled' | 'restoring'>): ReadonlyMap<string, TroubledTask> {
+  const paused = restoring.map(
+    (task): TroubledTask => ({ task, progress: 'unknown', cause: 'restoring' }),
+  );
+  return new Map([...paused, ...troubled].map((row) => [row.task, row]));
+}
 
 /** A task in trouble is not called "On target", which would make it look healthy. */
 export function TaskStatus({

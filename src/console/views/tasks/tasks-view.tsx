@@ -10,6 +10,7 @@ import type { ViewProps } from '../view-props.ts';
 import { isOnTarget } from './placements.ts';
 import { ProcessTable } from './process-table.tsx';
 import { TaskPanel } from './task-panel.tsx';
+import { troublesByTask } from './task-status.tsx';
 import { TaskTable } from './task-table.tsx';
 
 export function TasksView({ group: { groupId } }: ViewProps) {
@@ -20,7 +21,7 @@ export function TasksView({ group: { groupId } }: ViewProps) {
     () => data?.tasks.filter((row) => !isOnTarget(row, data.members)) ?? [],
     [data],
   );
-  const troubled = new Map(data?.troubled?.map((row) => [row.task, row]));
+  const troubled = troublesByTask(data ?? {});
   const actions = (
     <>
       <Segments
