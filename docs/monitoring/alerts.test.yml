@@ -613,6 +613,27 @@ tests:
               summary: An open transaction or a stuck restoration blocks group orders
               description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1" as a user who may describe all transactional ids.
 
+  - name: records must wait for a restoration for three minutes, on whichever instance
+    interval: 1m
+    input_series:
+      - series: headgate_group_restoring_tasks{group="brief"}
+        values: 1 1 1 0
+      - series: headgate_group_restoring_tasks{group="orders",instance="a"}
+        values: 4 3 stale
+      - series: headgate_group_restoring_tasks{group="orders",instance="b"}
+        values: _ _ 2 1
+    alert_rule_test:
+      - alertname: HeadgateApplicationRestoring
+        eval_time: 2m
+        exp_alerts: []
+      - alertname: HeadgateApplicationRestoring
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, group: orders }
+            exp_annotations:
+              summary: Records of group orders wait for a restoration
+              description: Run "headgate groups lag" to see the tasks and what remains, and "headgate groups why" to see why they moved. Let the restoration finish, because a restart can make it begin again.
+
   - name: a rebalance storm must last for five minutes
     interval: 1m
     input_series:

@@ -147,6 +147,16 @@ groups:
           summary: An open transaction or a stuck restoration blocks group {{ $labels.group }}
           description: Run "headgate groups lag" to see the task and the cause. For a transaction, run "kafka-transactions.sh --bootstrap-server BROKER find-hanging --topic TOPIC --max-transaction-timeout 1" as a user who may describe all transactional ids.
 
+      - alert: HeadgateApplicationRestoring
+        # A task counts once its records have waited for 75 s. A stuck restoration counts as blocked instead.
+        expr: max by (job, group) (headgate_group_restoring_tasks) > 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: Records of group {{ $labels.group }} wait for a restoration
+          description: Run "headgate groups lag" to see the tasks and what remains, and "headgate groups why" to see why they moved. Let the restoration finish, because a restart can make it begin again.
+
       - alert: HeadgateRebalanceStorm
         expr: max by (job, group) (headgate_group_findings{kind="rebalanceStorm"})
         for: 5m
@@ -169,12 +179,14 @@ groups:
         # With batches or waves, the lag falls for much of the time, so this compares its low points in two
         # consecutive windows. The group must have been ten minutes behind in the first, and still be behind.
         # A single batch raises the low point for one window, so "for" must be longer than that.
+        # More instances would not help a group that waits for a restoration.
         expr: |
           min by (job, group) (min_over_time(headgate_group_lag_records[20m]))
             > min by (job, group) (min_over_time(headgate_group_lag_records[20m] offset 20m))
           and max by (job, group) (max_over_time(headgate_group_lag_seconds[20m] offset 20m)) > 600
           and max by (job, group) (last_over_time(headgate_group_lag_seconds[5m])) > 75
           unless max by (job, group) (max_over_time(headgate_group_members[5m])) == 0
+          unless on (job, group) ALERTS{alertname="HeadgateApplicationRestoring",alertstate="firing"}
         for: 25m
         labels:
           severity: warning
@@ -192,6 +204,7 @@ groups:
           and max by (job, group) (max_over_time(headgate_group_lag_seconds[2h] offset 2h)) > 600
           and max by (job, group) (last_over_time(headgate_group_lag_seconds[5m])) > 75
           unless max by (job, group) (max_over_time(headgate_group_members[5m])) == 0
+          unless on (job, group) ALERTS{alertname="HeadgateApplicationRestoring",alertstate="firing"}
         for: 150m
         labels:
           severity: warning

@@ -14,6 +14,15 @@ const HOUR = 3_600;
 const daily = (second: number) => 100 - 50 * Math.cos((Math.PI * second) / (12 * HOUR));
 const HEALTHY: Load = { input: daily, capacity: 400 };
 const SLOW = { alert: 'HeadgateApplicationFallingBehind', withinMinutes: 90 };
+const RESTORING = { alert: 'HeadgateApplicationRestoring', fromMinute: 60, withinMinutes: 5 };
+
+/** After an hour, instances with empty disks replace both instances without a drain. */
+const restoration = (minutes: number) => async (app: Application, minute: number) => {
+  if (minute !== 60) return;
+  await app.stop([1, 2]);
+  app.restorationSeconds = 60 * minutes;
+  app.start(3, 4);
+};
 
 /** The time counts from `fromMinute`, or else from when the application is ten minutes behind. */
 const MUST_ALERT: readonly (Row & typeof SLOW & { readonly fromMinute?: number })[] = [
@@ -39,6 +48,18 @@ const MUST_ALERT: readonly (Row & typeof SLOW & { readonly fromMinute?: number }
     input: (second, partition) => (partition === 0 ? batches(2)(second) : 3),
     capacity: 7,
     ...SLOW,
+  },
+  { title: 'a restoration of ten minutes', ...HEALTHY, eachMinute: restoration(10), ...RESTORING },
+  { title: 'a restoration of 90 minutes', ...HEALTHY, eachMinute: restoration(90), ...RESTORING },
+  {
+    title: 'a restoration that is stuck for a quarter of an hour',
+    ...HEALTHY,
+    async eachMinute(app, minute) {
+      app.isRestorationStuck = minute < 75;
+      await restoration(1)(app, minute);
+    },
+    ...RESTORING,
+    alert: 'HeadgateApplicationBlocked',
   },
   {
     title: 'a partition without a leader',
@@ -102,6 +123,27 @@ const MUST_STAY_QUIET: readonly Row[] = [
       },
     },
   ]),
+  { title: 'a restoration of one minute', ...HEALTHY, eachMinute: restoration(1) },
+  {
+    title: 'a restoration of ten minutes without input',
+    input: (second) => (second < 600 ? 1 : 0),
+    capacity: 10,
+    eachMinute: restoration(10),
+  },
+  {
+    title: 'a drained rollout with warm-ups of ten minutes',
+    ...HEALTHY,
+    async eachMinute(app, minute) {
+      app.restorationSeconds = 600;
+      const at = minute - 300;
+      if (at === 0) app.start(3, 4);
+      for (const instance of [1, 2]) {
+        if (at === 1) await app.drain(instance);
+        if (at === 9 || at === 12) expect(app.hasActiveTasks(instance)).to.equal(at === 9);
+        if (at === 12) await app.stop([instance]);
+      }
+    },
+  },
   {
     title: 'a nightly batch that arrives within three minutes and takes two hours',
     input: (second) => daily(second) + (second >= 5 * HOUR && second < 5 * HOUR + 180 ? 12_000 : 0),

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { forEachTask } from '../../../machines/model/task-list.ts';
+import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { toWire } from '../../../src/description/wire-format.ts';
 import { SimulatedMember } from '../../support/machines/simulated-member.ts';
@@ -13,10 +14,18 @@ export type Load = {
   readonly capacity: number;
 };
 
-type Instance = { member: SimulatedMember; connectionId: number; output: string };
+type Instance = {
+  member: SimulatedMember;
+  connectionId: number;
+  output: string;
+  readonly changelogRecords: number;
+  /** The changelog records that the instance has restored, by partition. */
+  readonly restored: number[];
+};
 
 const PARTITIONS = 2;
 const COMMIT_SECONDS = 30;
+const RESTORED_PER_SECOND = 1_000;
 
 /** Records arrive at 10 per second on average, in one batch every `minutes`. */
 export const batches = (minutes: number) => (second: number) =>
@@ -28,6 +37,9 @@ export class Application {
   readonly partitions;
   /** What the instances that start from now on run. */
   version = { epoch: 0, store: 'counts', output: 'out' };
+  /** How long the instances that start from now on take to restore a task. */
+  restorationSeconds = 0;
+  isRestorationStuck = false;
   /** When a record had first waited for ten minutes. It does not depend on Headgate's estimate. */
   behindAtSecond: number | undefined;
   readonly #cluster: MonitoredCluster;
@@ -62,7 +74,8 @@ export class Application {
     for (const n of instances) {
       const connectionId = ++this.#starts;
       const member = new SimulatedMember(`m${connectionId}`, `p${n}`, topology);
-      this.#instances.set(n, { member, connectionId, output });
+      const changelogRecords = this.restorationSeconds * RESTORED_PER_SECOND;
+      this.#instances.set(n, { member, connectionId, output, changelogRecords, restored: [] });
     }
   }
 
@@ -85,9 +98,26 @@ export class Application {
     }
   }
 
+  async drain(n: number): Promise<void> {
+    const selectors = [{ kind: 'processId', value: `p${n}` }] as const;
+    const outcome = await this.#cluster.finish(
+      this.#cluster.router.drains.start({ groupId: this.groupId, selectors }),
+    );
+    expect(outcome.kind).to.not.equal('refused');
+  }
+
+  hasActiveTasks(n: number): boolean {
+    return (this.#instances.get(n)?.member.running.active.length ?? 0) > 0;
+  }
+
   async step(second: number): Promise<void> {
-    for (const { member } of this.#instances.values()) {
+    const batch = this.isRestorationStuck ? 0 : STEP_SECONDS * RESTORED_PER_SECOND;
+    for (const { member, changelogRecords, restored } of this.#instances.values()) {
+      forEachTask([...member.running.active, ...member.running.warmup], (_, index) => {
+        restored[index] = Math.min(changelogRecords, (restored[index] ?? 0) + batch);
+      });
       forEachTask(member.running.active, (_, index) => {
+        if (restored[index] !== changelogRecords) return;
         this.#process(index);
         if (second % COMMIT_SECONDS === 0) this.#commit(index);
       });
@@ -114,7 +144,8 @@ export class Application {
       const { member } = instance;
       const isSettled = member.running === member.assigned;
       if (!isSettled) forEachTask(member.running.active, (_, index) => this.#commit(index));
-      await this.#send(n, instance, member.request(isSettled ? 'silent' : 'told'));
+      const request = member.request(isSettled ? 'silent' : 'told');
+      await this.#send(n, instance, { ...request, ...offsetReport(instance) });
     }
   }
 
@@ -154,4 +185,18 @@ export class Application {
       topologyDescription: toWire({ subtopologies: [{ id: '0', nodes }], globalStores: [] }),
     });
   }
+}
+
+/** Lists the warm-ups, and the active tasks that do not run yet. */
+function offsetReport({ member, changelogRecords, restored }: Instance): Partial<HeartbeatRequest> {
+  if (changelogRecords === 0 && member.running.warmup.length === 0) return {};
+  const taskOffsets: TaskOffset[] = [];
+  for (const role of ['active', 'warmup'] as const) {
+    forEachTask(member.running[role], (subtopologyId, partition) => {
+      if (role === 'warmup' || (restored[partition] ?? 0) < changelogRecords)
+        taskOffsets.push({ subtopologyId, partition, offset: BigInt(restored[partition] ?? 0) });
+    });
+  }
+  const offset = BigInt(changelogRecords);
+  return { taskOffsets, taskEndOffsets: taskOffsets.map((task) => ({ ...task, offset })) };
 }

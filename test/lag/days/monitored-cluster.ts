@@ -43,6 +43,7 @@ export class MonitoredCluster {
       compute: assignDirectly,
       clock,
       topics,
+      settings: { numWarmupReplicas: 2 },
       coordinator: { storesDescriptions: true, offsetsStoredUpstream: true },
       overrides: { journal: { write: (draft) => history.write(draft) }, watcher: metrics.groups },
     });
