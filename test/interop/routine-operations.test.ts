@@ -12,6 +12,7 @@ import { requireKafka } from '../support/prerequisites.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { FINDING_SCENARIOS } from './lag/finding-scenarios.ts';
 import { LAG_SCENARIOS } from './lag/lag-scenarios.ts';
+import { RESTORATION_SCENARIOS } from './lag/restoration-scenarios.ts';
 import { startScenarios } from './lag/scenarios.ts';
 import { VERDICT_SCENARIOS } from './lag/verdict-scenarios.ts';
 import { OPEN_TRANSACTION_SCENARIOS } from './open-transaction-scenarios.ts';
@@ -55,7 +56,13 @@ describe('routine operations on a real application with default settings', funct
   });
 
   const scenarioCases = startScenarios(
-    [...VERDICT_SCENARIOS, ...LAG_SCENARIOS, ...FINDING_SCENARIOS, ...OPEN_TRANSACTION_SCENARIOS],
+    [
+      ...VERDICT_SCENARIOS,
+      ...RESTORATION_SCENARIOS,
+      ...LAG_SCENARIOS,
+      ...FINDING_SCENARIOS,
+      ...OPEN_TRANSACTION_SCENARIOS,
+    ],
     () => ({
       bootstrap,
       admin: `127.0.0.1:${adminPort}`,

@@ -10,8 +10,10 @@ type Line = {
   /** A changelog partition, and the number of records restored from it. */
   readonly partition?: string;
   readonly records?: number;
-  /** The offset at which a restoration begins. */
+  /** The offsets at which a restoration begins and ends. */
   readonly from?: number;
+  readonly to?: number;
+  readonly at?: number;
 };
 
 /** Runs the commands of `test/oracle/src/LoadClient.java`. */
