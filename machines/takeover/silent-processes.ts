@@ -147,7 +147,9 @@ function judgeOverdue(
 
 function causeOf({ disturbance, timeoutMs }: ProcessSilence): string {
   const silence = `its process was silent for ${timeoutMs} ms`;
-  return disturbance === undefined ? silence : `${silence}, and wrote nothing while its heirs did`;
+  return disturbance === undefined
+    ? silence
+    : `${silence}, and wrote nothing while the processes with its standbys did`;
 }
 
 /** Returns the overdue processes, and the time until any process can be overdue. */

@@ -20,7 +20,9 @@ describe('a process that has not been heard since a disturbance', () => {
       expect(group.aborts).to.have.length(2);
       expect(group.entries.flatMap(({ because }) => because).join())
         .to.contain('since a broker was unreachable, and clients may still be reconnecting')
-        .and.contain('silent for 4000 ms, and wrote nothing while its heirs did');
+        .and.contain(
+          'silent for 4000 ms, and wrote nothing while the processes with its standbys did',
+        );
     });
 
     it(`is removed after a load, with ${isStatic ? 'static' : 'dynamic'} members`, async () => {

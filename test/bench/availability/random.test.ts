@@ -811,7 +811,7 @@ describe('the judge of applications', () => {
 
     it('excuses a removal for writing nothing only if the process failed and had no output', () => {
       const reason =
-        'a was removed because its process was silent for 4000 ms, and wrote nothing while its heirs did';
+        'a was removed because its process was silent for 4000 ms, and wrote nothing while the processes with its standbys did';
       const removals = readSilentRemovals([{ atMs: 20_000, because: [reason] }]);
       expect(textOf([freeze('a', 3, 20), output(2, 0), ...removals])).to.equal('');
       expect(textOf([freeze('a', 17.5, 9), output(17, 0), ...removals])).to.include(
