@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core';
 import { FakeDeployment, groupOn, joinMember } from '../support/gateway/fake-deployment.ts';
+import { waitFor } from '../support/wait-for.ts';
 import { expectAccessible, expectCount, link, rows, withPage } from './browser.ts';
 
 describe('console with several instances', () => {
@@ -16,7 +17,7 @@ describe('console with several instances', () => {
     await deployment.balanced();
     const groupId = groupOn(owner, 'orders');
     const client = await deployment.connect(owner.address);
-    await joinMember(client, groupId);
+    const first = await joinMember(client, groupId);
     // Without live updates, the console would refresh only after 15 s.
     page.setDefaultTimeout(12_000);
     await page.goto(`${viewed.adminUrl}/console/`);
@@ -25,6 +26,10 @@ describe('console with several instances', () => {
     await joinMember(client, groupId);
     await rows(page, 'Members').nth(1).waitFor();
     await link(page, 'Timeline').click();
+    await waitFor('a task', async () => {
+      await first.acknowledge();
+      return first.owned.activeTasks[0];
+    });
     await expectCount(page.getByLabel('Events').getByText('joined the group'), 2);
 
     await link(page, 'Instances').click();

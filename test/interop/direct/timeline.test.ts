@@ -102,7 +102,10 @@ async function saveRecording(id: string, admin: string, { startMs, endMs }: Peri
   if (!folder) return;
   const browser = await chromium.launch({ executablePath: findChromium() });
   try {
-    const page = await browser.newPage({ viewport: { width: 1360, height: 720 } });
+    const page = await browser.newPage({
+      viewport: { width: 1360, height: 720 },
+      deviceScaleFactor: 1.5,
+    });
     const period = `from=${startMs}&to=${endMs}`;
     for (const route of ['group', 'timeline', 'rebalances']) {
       const response = await fetch(`http://${admin}/api/${route}?group=${id}&${period}`);
@@ -111,6 +114,7 @@ async function saveRecording(id: string, admin: string, { startMs, endMs }: Peri
     await page.goto(`http://${admin}/console/#/groups/${id}/timeline?${period}`);
     await page.getByLabel('Tasks over time').waitFor();
     await expectAccessible(page, `${id}-timeline`);
+    await page.locator('.card').screenshot({ path: join(folder, `${id}-card.png`) });
   } finally {
     await browser.close();
   }
