@@ -16,7 +16,7 @@ import { logWithCpu, runBatches } from './batches.ts';
 import { type Case, COORDINATORS, parseCase } from './case.ts';
 import { checkDisk, checkPorts, checkTools } from './preflight.ts';
 import { SCENARIOS } from './scenarios.ts';
-import { SUITES } from './suites.ts';
+import { SUITES, withSuiteDefaults } from './suites.ts';
 import { formatIntroduction, formatSummary, narrate } from './summary.ts';
 import { Testbed } from './testbed.ts';
 
@@ -46,6 +46,9 @@ Options:
   --set KEY=VALUE        a Headgate setting; repeatable
   --before-stop COMMAND  a shell command that must succeed before each graceful stop
   --port PORT            the first port; the broker and each case take ten (default: 29000)
+
+A suite can have its own defaults for --concurrency, --cap, --rest and --records. With several
+suites, only the defaults that they share apply.
 
 bench/availability/README.md describes the arms and the results.`;
 
@@ -116,7 +119,7 @@ function describeResult(result: CaseResult): string {
 }
 
 async function main(): Promise<number> {
-  const flags = parseOptions();
+  const flags = withSuiteDefaults(parseOptions());
   if (flags.help) {
     console.log(HELP);
     return 0;
@@ -146,8 +149,8 @@ async function main(): Promise<number> {
   };
   for (const path of [options.mainFile, dirname(flags.json ?? '.')])
     if (!existsSync(path)) throw new UsageError(`${path} does not exist`);
-  checkTools();
   checkDisk(cases, options);
+  checkTools();
   await checkPorts(options.port, cases.length);
   if (flags.summary) console.error(formatIntroduction(options));
 

@@ -99,18 +99,6 @@ const DIRECT_RECIPE = 'headgate+direct=true+drain=call';
 const GATEWAY_RECIPE = 'headgate+drain=true';
 const withAndWithoutStandby = (arm: string) => [arm, `${arm}+standbys=1`];
 
-const DEPLOYMENT_OPERATIONS: readonly Operation[] = [
-  ['patient-surge', [CLASSIC.tuned]],
-  [
-    'deployment',
-    [
-      CLASSIC.tuned,
-      STREAMS_TUNED,
-      ...[DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby),
-    ],
-  ],
-];
-
 const largeDeploymentCases = withAndWithoutStandby(`large-deployment:${DIRECT_RECIPE}`);
 
 /** 4.8 GB of values under 12,000 records per second. The labels give each arm a batch of its own. */
@@ -139,6 +127,24 @@ function threeRounds(operations: readonly Operation[], titleOf = timed): string[
     ),
   );
 }
+
+const KAFKA_DEPLOYMENTS: readonly Operation[] = [
+  ['patient-surge', [CLASSIC.tuned]],
+  ['deployment', [CLASSIC.tuned]],
+  ['patient-surge', [CLASSIC_WARMUPS]],
+  ['deployment', [STREAMS_TUNED]],
+];
+
+/**
+ * A batch of all eight arms would saturate two cores. Kafka's arms differ widely in duration, so the
+ * labels give each of their groups a batch of its own, which starts as soon as another one ends.
+ */
+const deploymentCases = [
+  ...KAFKA_DEPLOYMENTS.flatMap((operation, index) =>
+    threeRounds([operation]).map((title) => `${title}.${index + 1}`),
+  ),
+  ...threeRounds([['deployment', [DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby)]]),
+];
 
 const atDefaultRate = (scenario: string, arm: string): string => `${scenario}:${arm}`;
 
@@ -251,7 +257,7 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   quick: quickCases,
   tuned: threeRounds(TUNED_OPERATIONS),
   replacements: threeRounds(REPLACEMENT_OPERATIONS),
-  deployments: threeRounds(DEPLOYMENT_OPERATIONS),
+  deployments: deploymentCases,
   'large-deployments': largeDeploymentCases,
   'real-state': realStateCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
@@ -273,3 +279,36 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   handover: handoverCases,
   crash: [...crashCases, 'steady:headgate+eos=true+repartition=true'],
 };
+
+/** Values for the command's flags of the same names. */
+type SuiteDefaults = Readonly<Partial<Record<'rest' | 'cap' | 'records' | 'concurrency', number>>>;
+
+/** A rolling restart or a busy application runs alone, and up to three other batches run together. */
+const TAKEOVER_DEFAULTS: SuiteDefaults = { rest: 15, cap: 120, concurrency: 24 };
+
+/** The flags with which the published figures are measured on two cores. */
+const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
+  // Four groups run beside the steady one.
+  deployments: { rest: 15, cap: 800, concurrency: 43 },
+  'large-deployments': { rest: 15, records: 40_000 },
+  'real-state': { rest: 15, cap: 300, concurrency: 1 },
+  stateless: TAKEOVER_DEFAULTS,
+  standbys: TAKEOVER_DEFAULTS,
+  'no-standbys': { rest: 15, cap: 130, concurrency: 48 },
+  'host-failure': { rest: 15, cap: 100, concurrency: 56 },
+  // One batch runs at a time, because a setup restores real values, which saturates the machine.
+  returns: { rest: 15, cap: 200, concurrency: 1 },
+  handover: { rest: 5, records: 20_000, concurrency: 40 },
+  crash: { rest: 5, records: 20_000 },
+};
+
+/** Adds to the given flags each default on which all the selected suites agree. */
+export function withSuiteDefaults<Flags extends { readonly suite?: string }>(flags: Flags): Flags {
+  const [first = {}, ...others] = flags.suite?.split(',').map((name) => SUITE_DEFAULTS[name]) ?? [];
+  const shared = Object.entries(first)
+    .filter(([flag, value]) =>
+      others.every((other) => other?.[flag as keyof SuiteDefaults] === value),
+    )
+    .map(([flag, value]) => [flag, String(value)]);
+  return { ...Object.fromEntries(shared), ...flags };
+}

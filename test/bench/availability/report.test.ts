@@ -283,9 +283,8 @@ describe('the availability report', () => {
   });
 
   it('runs only published arms in the quick suite', () => {
-    expect(['replacements', 'deployments'].flatMap((name) => SUITES[name])).to.include.members(
-      SUITES['quick']?.map((title) => `${title}#1`) ?? [],
-    );
+    const published = SUITES['deployments']?.map((title) => title.split('#')[0]);
+    expect(published).to.include.members([...(SUITES['quick'] ?? [])]);
   });
 });
 
