@@ -27,6 +27,8 @@ const DEFAULT_ARMS = [
   'direct+short',
   'direct+short+owner',
 ];
+/** Kafka with its default timeouts is the baseline of no ratio, so it runs as one group to save CPU. */
+const DEFAULT_TIMEOUTS_ARM = 'kafka';
 const options = {
   lose: choiceOption(LOSSES, 'zone', 'what freezes'),
   arms: textListOption('the set-ups to compare', 'comma-separated arms'),
@@ -35,7 +37,8 @@ const options = {
   cap: secondsOption(80, 'the longest observation'),
   keep: textOption('where to save the results, journals and logs', 'a directory'),
 };
-const notes = `The default arms are ${DEFAULT_ARMS.join()}.
+const notes = `The default arms are ${DEFAULT_ARMS.join()},
+and one group of ${DEFAULT_TIMEOUTS_ARM}.
 bench/availability/zones/README.md explains the arms and the figures.
 `;
 
@@ -59,6 +62,7 @@ await runBench('dist/bench/availability/zones/run.js', { options, notes }, async
     logProgress('Starting the brokers');
     await deployment.startKafka(flags.sasl);
     const groups = Array.from({ length: flags.groups }, () => arms).flat();
+    if (flags.arms === undefined) groups.push(parseArm(DEFAULT_TIMEOUTS_ARM));
     const observation = await observeLoss(
       deployment,
       groups,
