@@ -170,12 +170,14 @@ function testRollingUpgrade(this: Suite, release: Release): void {
 
   it('keeps every member and drain with a new instance and a released leader', () =>
     replace(SECOND, 'new', FIRST));
-  it('keeps every member and finishes the drains once both instances are new', async () => {
+  it('keeps every member and finishes the drains with four warm-ups once both instances are new', async () => {
     await replace(FIRST, 'new', SECOND);
+    await Promise.all(drains.map((drain) => drain.expectAllWarmups()));
     await finishDrains();
   });
-  it('keeps every member and drain with a released instance and a new leader', async () => {
+  it('keeps every member and a drain of four warm-ups with a released instance and a new leader', async () => {
     await startDrains('rolled-back-', mainFile);
+    await Promise.all(drains.map((drain) => drain.expectAllWarmups()));
     await replace(FIRST, 'released', SECOND);
   });
   it('keeps every member and finishes the drains once both are rolled back', async () => {

@@ -114,6 +114,12 @@ export class RunningDrain {
     await this.group.expectUnharmed();
   }
 
+  /** Waits until all four tasks warm up at once. Releases up to 0.7.0 allow a drain two warm-ups. */
+  expectAllWarmups(): Promise<void> {
+    const hasAll = () => this.#staying.warmups.length === PARTITIONS.length;
+    return this.group.until('a warm-up of every task', hasAll);
+  }
+
   /** Lets the warm-ups catch up, and returns what the waiting command has printed. */
   async finish(): Promise<DrainResponse> {
     const command = this.#command ?? expect.fail('The drain has not started');
