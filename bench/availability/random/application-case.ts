@@ -54,6 +54,19 @@ export function isDeferred(kind: StoreKind): kind is DeferredKind {
   return kind in DEFERRED_OPERATORS;
 }
 
+/** These kinds have a window or session store, which keeps its records and its offset in segments. */
+export const SEGMENTED_KINDS: readonly StoreKind[] = [
+  'window',
+  'session',
+  'join',
+  'leftJoin',
+  'outerJoin',
+  'suppressedWindow',
+  'suppressedSession',
+  'windowOnClose',
+  'sessionOnClose',
+];
+
 export type Store = {
   readonly kind: StoreKind;
   /** A large changelog exceeds the acceptable lag. An expired one did, and has since been emptied. */

@@ -1,5 +1,10 @@
 import type { ExceptionId } from '../../../test/support/exceptions.ts';
-import { type ApplicationCase, type NamedStore, tasksOf } from './application-case.ts';
+import {
+  type ApplicationCase,
+  type NamedStore,
+  SEGMENTED_KINDS,
+  tasksOf,
+} from './application-case.ts';
 import {
   ACCEPTABLE_LAG,
   HANDOVER_MS_MAX,
@@ -291,8 +296,9 @@ export class Move {
   }
 
   /**
-   * A store that has never applied a record has no offset. An exactly-once client of Kafka 4.4 takes
-   * that for a crash, and deletes the state of the whole task when it promotes the replica.
+   * A window or session store that has never applied a record has no segment, and so no offset. An
+   * exactly-once client of Kafka 4.4 takes that for a crash, and deletes the state of the whole task
+   * when it promotes the replica. An empty key-value store records that its offset is unknown.
    */
   #wasWipedForEmptyStore(): boolean {
     const { task, at } = this.#close;
@@ -300,7 +306,9 @@ export class Move {
     const isWritten = (name: string): boolean =>
       outputs.some((output) => output.task === task && output.stream === name && output.at <= at);
     const emptied = this.#stores.filter(
-      ({ history, name }) => history === 'expired' || (history === 'small' && !isWritten(name)),
+      ({ kind, history, name }) =>
+        SEGMENTED_KINDS.includes(kind) &&
+        (history === 'expired' || (history === 'small' && !isWritten(name))),
     );
     return events.some(
       (event) =>

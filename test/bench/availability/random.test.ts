@@ -466,16 +466,17 @@ describe('the judge of applications', () => {
     expect(wipe('0-window0').violations).to.have.length(1);
   });
 
-  it('counts a wipe for a small store only if the store has never been written', () => {
-    const subtopologies = [[{ kind: 'keyValue', history: 'small', inMemory: false } as const]];
-    const violationsAfter = (...outputs: Observation[]) =>
-      judge({ ...spec, subtopologies }, [
+  it('counts a wipe for a small store only if it has segments and has never been written', () => {
+    const violationsAfter = (kind: 'window' | 'keyValue', ...outputs: Observation[]) =>
+      judge({ ...spec, subtopologies: [[{ kind, history: 'small', inMemory: false }]] }, [
         ...[open('a', 0), close('a', 2), assign('b', 3), restore('b', 5, 15_000), open('b', 6)],
-        { type: 'wiped', task, store: '0-keyValue0', ...on('b', 4) },
+        { type: 'wiped', task, store: `0-${kind}0`, ...on('b', 4) },
         ...outputs,
       ]).violations;
-    expect(violationsAfter()).to.deep.equal([]);
-    expect(violationsAfter(output(1, 0))).to.have.length(1);
+    const write = { ...output(1, 0), stream: '0-window0' };
+    expect(violationsAfter('window')).to.deep.equal([]);
+    expect(violationsAfter('window', write)).to.have.length(1);
+    expect(violationsAfter('keyValue')).to.have.length(1);
   });
 
   it('counts a restoration that exceeds the lag only by what was written during the handover', () => {
