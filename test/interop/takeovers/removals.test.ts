@@ -38,7 +38,12 @@ const COMMIT_MARGIN_MS = 300;
 const SESSION_TIMEOUT_MS = 45_000;
 /** This covers the heartbeat interval of 5 s that the release has set, and a takeover timeout. */
 const UPGRADE_AFTERMATH_MS = 10_000;
-const LATE_TOPIC_MS = 8_000;
+/**
+ * A client gives up on a missing topic after two heartbeat intervals, which would be 2 s. Headgate
+ * therefore sends an interval of 5 s. The topic must exist by that heartbeat, because the next one
+ * races with the client's deadline.
+ */
+const LATE_TOPIC_MS = 3_000;
 
 extendedSuite('takeovers from real applications', function () {
   this.timeout(600_000);
@@ -373,7 +378,7 @@ extendedSuite('takeovers from real applications', function () {
       });
     });
 
-    it('let a thread wait 8 s for its source topic, although it heartbeats every second', async () => {
+    it('let a thread wait 3 s for its source topic, although it heartbeats every second', async () => {
       groups = MODES.map((mode) => groupOf(mode, 'late', false));
       await inEach(groups, async (group) => {
         const { app } = group;
