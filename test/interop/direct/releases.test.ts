@@ -3,6 +3,7 @@ import {
   ALL_RELEASES,
   DIRECT_RELEASES,
   RETURNS_RELEASE,
+  releasedBuild,
   skipWithoutRelease,
 } from '../../support/released-build.ts';
 import {
@@ -16,14 +17,21 @@ import { defineScenarios } from './scenarios.ts';
 import { useCluster } from './use-cluster.ts';
 
 extendedSuite('direct mode with earlier releases of Headgate', () => {
-  before(function () {
+  before(async function () {
     for (const release of ALL_RELEASES) skipWithoutRelease(this, release);
+    // Build the releases first. The scenarios would build them all at once, beside running applications.
+    for (const release of ALL_RELEASES) await releasedBuild(release);
   });
   const libraries = DIRECT_RELEASES.map((library) => ({ version: '4.3.1', library }));
   const cluster = useCluster('4.4.0', '4.4.0', ...libraries);
 
-  describe('one instance', () =>
-    defineScenarios([...ROLLBACKS, ...RELEASED_SERVERS, ...RELEASED_LIBRARIES], (scenario) =>
+  // These three suites run one after another, because together they leave a server no CPU to restart.
+  describe('a rollback', () => defineScenarios(ROLLBACKS, () => cluster()));
+
+  describe('a released server', () => defineScenarios(RELEASED_SERVERS, () => cluster()));
+
+  describe('a released library', () =>
+    defineScenarios(RELEASED_LIBRARIES, (scenario) =>
       cluster(RELEASED_LIBRARIES.indexOf(scenario) + 1),
     ));
 
