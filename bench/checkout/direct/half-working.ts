@@ -31,7 +31,7 @@ export async function prepareHalfWorking(
   const start = async (id: string, opening: Promise<MeteredGateway>, names = ['a']) => {
     const gateway = await opening;
     gateways.push(gateway);
-    const options = { config: EXACTLY_ONCE, tasks: Math.max(2, names.length) };
+    const options = { outputByTask: true, config: EXACTLY_ONCE, tasks: Math.max(2, names.length) };
     const app = new DirectApplication(id, cluster, gateway, options);
     await app.run(...names);
     return { app, gateway, names };

@@ -39,7 +39,7 @@ export async function measureOutages(cluster: Cluster, outageMs: number): Promis
     await instances.start(...INSTANCE_HOSTS);
     await instances.settled();
     const start = async (id: string, coordinator: Coordinator, config = {}) => {
-      const options = { config: { ...EXACTLY_ONCE, ...config } };
+      const options = { outputByTask: true, config: { ...EXACTLY_ONCE, ...config } };
       const app = new DirectApplication(id, cluster, coordinator, options);
       await app.createTopics();
       await app.feed(4);

@@ -52,7 +52,7 @@ function sixThreads(
   fields: Omit<Scenario, 'run'>,
   { recordsPerTask, warmups }: { readonly recordsPerTask: number; readonly warmups: number },
 ): Scenario {
-  const options = { tasks: 6, threads: 6, ...fields.options };
+  const options = { tasks: 6, threads: 6, outputByTask: true, ...fields.options };
   return {
     ...fields,
     options,
@@ -157,6 +157,7 @@ const QUERIES: Scenario = {
     tasks: 6,
     threads: 2,
     restoreRate: 150,
+    outputByTask: true,
     config: { ...EOS.config, ...SMALL_BATCHES },
   },
   flags: SMALL_LAG,

@@ -261,7 +261,7 @@ const WITHOUT_BROKERS = scenario(
   {
     id: 'drain-no-brokers',
     title: 'keeps the task running while Headgate cannot reach the brokers, and then finishes',
-    options: EOS,
+    options: { ...EOS, outputByTask: true },
     open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, ONE_STANDBY),
   },
   async (context) => {

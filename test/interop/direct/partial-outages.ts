@@ -51,7 +51,7 @@ function withoutBrokers(id: string, what: string, options: Scenario['options']):
   return {
     id,
     title: `keeps the remaining tasks of ${what} running while Headgate cannot reach the brokers`,
-    options: { ...options, tasks: 3 },
+    options: { ...options, tasks: 3, outputByTask: true },
     open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, ONE_STANDBY),
     async run(app, gateway) {
       await app.run('a', 'b', 'c');

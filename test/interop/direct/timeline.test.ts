@@ -27,7 +27,7 @@ const TASKS = 6;
 const LONG_MS = 5_000;
 /** A task has twice the default acceptable recovery lag, and restores it in 13 s. */
 const STATE = { count: TASKS * 20_000, keys: 6_000, keyPrefix: 'state', now: true };
-const OPTIONS = { tasks: TASKS, restoreRate: 1_500 };
+const OPTIONS = { tasks: TASKS, restoreRate: 1_500, outputByTask: true };
 
 async function fill(app: DirectApplication, members: number): Promise<number> {
   await app.settled(members);

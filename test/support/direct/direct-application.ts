@@ -248,7 +248,10 @@ export class DirectApplication {
     await waitFor(`output of ${this.id}`, poll, WAIT);
   }
 
-  /** The committed output of each partition since a time, and its longest pause. */
+  /**
+   * The committed output of each partition since a time, and its longest pause. Every task writes to
+   * every partition, which hides the pause of a single task, unless all instances have `outputByTask`.
+   */
   async gaps(since: number, partitions?: readonly number[]): Promise<readonly Gap[]> {
     const fields = { topic: this.output, since, isolation: 'read_committed' };
     const gaps = (await this.cluster.client.call('gaps', fields)) as Gap[];
