@@ -149,7 +149,15 @@ groups:
 
       - alert: HeadgateApplicationRestoring
         # A task counts once its records have waited for 75 s. A stuck restoration counts as blocked instead.
-        expr: max by (job, group) (headgate_group_restoring_tasks) > 0
+        # A task that keeps moving counts as stalled for a minute after each move. That is too short for
+        # HeadgateApplicationNotProcessing, so it must not reset this alert.
+        expr: |
+          max by (job, group) (headgate_group_restoring_tasks) > 0
+          or (
+            max by (job, group) (max_over_time(headgate_group_restoring_tasks[150s])) > 0
+            and on (job, group) headgate_group_findings{kind="stalledTask"}
+            unless on (job, group) ALERTS{alertname="HeadgateApplicationNotProcessing",alertstate="firing"}
+          )
         for: 3m
         labels:
           severity: critical

@@ -52,6 +52,19 @@ const MUST_ALERT: readonly (Row & typeof SLOW & { readonly fromMinute?: number }
   { title: 'a restoration of ten minutes', ...HEALTHY, eachMinute: restoration(10), ...RESTORING },
   { title: 'a restoration of 90 minutes', ...HEALTHY, eachMinute: restoration(90), ...RESTORING },
   {
+    title: 'a restoration that new instances begin again every three minutes',
+    ...HEALTHY,
+    async eachMinute(app, minute) {
+      if (minute < 60 || minute > 90 || minute % 3 !== 0) return;
+      const first = 1 + (2 * (minute - 60)) / 3;
+      app.restorationSeconds = minute < 90 ? 600 : 0;
+      await app.stop([first, first + 1]);
+      app.start(first + 2, first + 3);
+    },
+    ...RESTORING,
+    withinMinutes: 10,
+  },
+  {
     title: 'a restoration that is stuck for a quarter of an hour',
     ...HEALTHY,
     async eachMinute(app, minute) {
