@@ -101,7 +101,12 @@ function doubt(cause: SilenceableCause, { silenced }: Circumstances): TaskVerdic
 }
 
 /** Whether a restoration that has no warning keeps records waiting for longer than a commit does. */
-export function isDelayedByRestoration({ cause, progress, partitions }: JudgedTask): boolean {
+export function isDelayedByRestoration(
+  { cause, progress, partitions }: JudgedTask,
+  silenced: readonly SilenceableCause[],
+): boolean {
+  // The operator has declared that the application skips the old records of such a task.
+  if (progress === 'neverCommitted' && silenced.includes('noFirstCommit')) return false;
   return (
     cause === 'restoring' &&
     !NOT_LATE.includes(progress) &&

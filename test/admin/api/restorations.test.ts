@@ -112,6 +112,39 @@ describe('an active task that is being restored', () => {
     expect(shown(observed)).to.include({ verdict: 'Stalled', restoring: undefined, delayed: 0 });
   });
 
+  it('is reported as blocked if it is stuck while its thread catches up with other tasks', async () => {
+    const observed = await reporting('0_1:100/50100');
+    // A thread with a backlog may report a whole poll interval late.
+    await pass(observed, 420);
+    const { clock } = observed.group.harness;
+    observed.setLag({ 0: ['catchingUp', 900], 1: ['catchingUp', 10] }, {}, clock.nowMs());
+    expect(shown(observed)).to.include({
+      lag: 'g is not keeping up: 0_1 is stuck in restoration.',
+      verdict: 'Stalled',
+      restoring: undefined,
+      delayed: 0,
+    });
+  });
+
+  it('does not count for the alert if it has only old records, and that cause is silenced', async () => {
+    const observed = await ObservedGroup.start([{}], { silencedCauses: ['noFirstCommit'] });
+    await observed.group.send(1, readReports('0_1:100/50100'));
+    observed.setLag({ 1: ['neverCommitted', 10] });
+    expect(shown(observed)).to.deep.equal(RESTORING);
+    observed.setLag({ 1: ['stalled', 10] });
+    expect(shown(observed).delayed).to.equal(1);
+  });
+
+  it('is no longer shown once its static owner has stopped', async () => {
+    const observed = await ObservedGroup.start([{ instanceId: 'a' }]);
+    observed.setLag({ 1: ['stalled', 10] });
+    await observed.group.send(1, { ...readReports('0_1:100/50100'), instanceId: 'a' });
+    expect(shown(observed).delayed).to.equal(1);
+    await observed.group.stop(1, { memberEpoch: -2, instanceId: 'a' });
+    expect(observed.headline).to.include('to return');
+    expect(shown(observed)).to.include({ restoring: undefined, delayed: 0 });
+  });
+
   it('is summed up with the others, of which one has no known end', async () => {
     const observed = await reporting(`0_0:0/${NOT_STARTED},0_1:100/50100,0_2:0/7`);
     await pass(observed, 15);

@@ -142,7 +142,7 @@ export class GroupObserver {
       departure: departure?.groupEpoch === group.groupEpoch ? departure : undefined,
       topicFinding: isReplaced ? undefined : this.#checkTopics(view, tracked),
       lag: isReplaced ? undefined : lag.total(groupId),
-      tasks: isReplaced ? [] : tasksOfNote(lag, groupId),
+      tasks: isReplaced ? [] : tasksOfNote(lag, groupId, moves),
       moves,
       reportDelayMs: reportDelays(() => lag.sample(groupId)?.tasks ?? [], clock.nowMs()),
       standbyWaits,

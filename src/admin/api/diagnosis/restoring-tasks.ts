@@ -1,4 +1,5 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { STATIC_LEAVE_EPOCH } from '../../../../machines/model/ids.ts';
 import {
   indexedOffsets,
   lagBetween,
@@ -47,6 +48,16 @@ export function* restoringTasks({
     yield;
   }
   return restoring;
+}
+
+/** Like `restoringTasks`, without the last reports of static members that have stopped. */
+export function* ongoingRestorations(
+  view: GroupView,
+): Work<ReadonlyMap<string, RestorationReport>> {
+  const hasLeft = (memberId: string): boolean =>
+    view.group.members.get(memberId)?.memberEpoch === STATIC_LEAVE_EPOCH;
+  const reports = yield* restoringTasks(view);
+  return new Map([...reports].filter(([, { memberId }]) => !hasLeft(memberId)));
 }
 
 /**

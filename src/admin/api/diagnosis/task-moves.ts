@@ -3,7 +3,7 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { TaskLag } from '../../../lag/types.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
-import { restoringTasks } from './restoring-tasks.ts';
+import { ongoingRestorations } from './restoring-tasks.ts';
 
 /** The time that a new owner gets for its first commit. It is twice the default commit interval. */
 export const MOVE_GRACE_MS = 60_000;
@@ -82,7 +82,7 @@ export function* updateMoves(
       .filter(({ progress }) => progress === 'stalled' || progress === 'neverCommitted')
       .map(({ task }) => task),
   );
-  const restoring = yield* restoringTasks(view);
+  const restoring = yield* ongoingRestorations(view);
   if (tracked.moves === undefined && restoring.size === 0) return;
   tracked.moves ??= new Map();
   const { moves } = tracked;

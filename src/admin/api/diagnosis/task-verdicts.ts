@@ -11,9 +11,9 @@ import { type Circumstances, judgeTask } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import {
   isConclusive,
+  ongoingRestorations,
   type ReportContext,
   type RestorationReport,
-  restoringTasks,
 } from './restoring-tasks.ts';
 import { pollPeriodMaxMs, showsSlowThread } from './slow-threads.ts';
 import {
@@ -59,9 +59,17 @@ export type Judgement = {
 };
 
 /** Returns a group's tasks if any of them could have a finding. Building them is costly. */
-export function tasksOfNote(lag: LagReader, groupId: string): readonly TaskLag[] {
+export function tasksOfNote(
+  lag: LagReader,
+  groupId: string,
+  moves?: ReadonlyMap<string, Move>,
+): readonly TaskLag[] {
   const counts = lag.total(groupId)?.progress;
-  return NOTABLE.some((progress) => counts?.[progress]) ? (lag.sample(groupId)?.tasks ?? []) : [];
+  // A task whose restoration is stuck counts as catching up while its thread works off other backlogs.
+  const mayBeStuck =
+    counts?.catchingUp && [...(moves?.values() ?? [])].some(({ restoration }) => restoration);
+  const isOfNote = mayBeStuck || NOTABLE.some((progress) => counts?.[progress]);
+  return isOfNote ? (lag.sample(groupId)?.tasks ?? []) : [];
 }
 
 /** Judges the given tasks of a streams group, and finds its restorations, which need no lag sample. */
@@ -71,7 +79,7 @@ export function* judgeStreamsGroup(
   moves: ReadonlyMap<string, Move> | undefined,
 ): Work<Judgement> {
   const reports = new Map(
-    yield* mapInSteps(yield* restoringTasks(context), ([task, report]) => {
+    yield* mapInSteps(yield* ongoingRestorations(context), ([task, report]) => {
       const movedAtMs = moves?.get(task)?.lastAtMs;
       return [task, { ...report, isConclusive: isConclusive(report, movedAtMs, context) }] as const;
     }),

@@ -141,9 +141,11 @@ export function* troubledTasks(
   groupId: string,
   dependencies: Dependencies,
 ): Work<Pick<TasksResponse, 'troubled' | 'restoring'>> {
+  const { coordinator, observer, lag } = dependencies;
+  const view = coordinator.view(groupId);
   const { tasks, restoring } = yield* judge(
     groupId,
-    tasksOfNote(dependencies.lag, groupId),
+    tasksOfNote(lag, groupId, view && observer?.of(view).moves),
     dependencies,
   );
   const troubled = tasks
@@ -162,7 +164,8 @@ export function* countDelayedByRestoration(
 ): Work<number | null> {
   const sample = dependencies.lag.sample(groupId);
   const { tasks } = yield* judge(groupId, sample?.tasks ?? [], dependencies);
-  const count = tasks.filter(isDelayedByRestoration).length;
+  const { silencedCauses = [] } = dependencies.settings.group(groupId);
+  const count = tasks.filter((task) => isDelayedByRestoration(task, silencedCauses)).length;
   return count > 0 || typeof sample?.records === 'number' ? count : null;
 }
 
