@@ -130,6 +130,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
     'src/admin/api/types.ts',
     'src/admin/topology-routes.ts',
     'src/cli/demo/sandbox-api.ts',
+    'src/history/timeline/types.ts',
     'src/lag/types.ts',
     'src/lag/verdict.ts',
     'src/topology-view/diff.ts',
