@@ -10,6 +10,12 @@ import { measureServerHolds, withServer } from '../lib/server-process.ts';
 import { createLargeGroup, LARGE, TOPICS } from './admin/population.ts';
 
 const ROUNDS = 5;
+/** Resolves once a bar has been painted. A locator would notice that up to 500 ms late. */
+const PAINTED = `new Promise((done, fail) => {
+  const check = () => document.querySelector('.track .bar') ? setTimeout(done) : requestAnimationFrame(check);
+  requestAnimationFrame(check);
+  setTimeout(fail, 30000, new Error('The timeline did not open'));
+})`;
 const notes = `Each round uses a new browser context. The first also reads the journal from the store.
 A hold is the longest turn of the server's event loop, without the time that it waited for a core.`;
 
@@ -33,10 +39,7 @@ await runBench('timeline', { options: { json: JSON_OPTION }, notes }, async ({ j
         const { result: openMs, holds } = await measureServerHolds([server], async () => {
           const startedMs = performance.now();
           await page.goto(`${origin}/console/#/groups/${LARGE}/timeline`);
-          await page.locator('.track .bar').first().waitFor();
-          await page.evaluate(
-            'new Promise((done) => requestAnimationFrame(() => setTimeout(done)))',
-          );
+          await page.evaluate(PAINTED);
           return performance.now() - startedMs;
         });
         await page.getByText('1–50 of 10,000').waitFor();

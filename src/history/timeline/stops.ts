@@ -4,8 +4,9 @@ import type { TaskPause } from '../../../machines/explain/events.ts';
 import { formatDuration } from '../entry-text.ts';
 import { gapText } from '../pause-text.ts';
 import { taskHistory } from '../task-history.ts';
+import { departureText } from './marks.ts';
 import type { Span } from './ownership.ts';
-import { departureText, type Survey } from './survey.ts';
+import type { Survey } from './survey.ts';
 import type { TimelinePart } from './types.ts';
 
 /** A task can move again before it runs, so one pause can have several moves. */

@@ -3,11 +3,10 @@
 import type { JournalEntry } from '../../../actors/ports.ts';
 import type { MemberIdentity, MemberRef, TaskPause } from '../../../machines/explain/events.ts';
 import type { Group } from '../../../machines/model/group.ts';
-import { joinText } from '../../../machines/model/member-steps.ts';
 import type { Work } from '../../lib/time-slicer.ts';
 import { type Holder, liveHolders, undoableEntries } from '../assignment-at.ts';
-import { entryLines } from '../entry-text.ts';
 import { ProcessNames } from '../process-names.ts';
+import { type MemberMark, marksOf, mergeMarks, temporaryLeaveText } from './marks.ts';
 import type { Period, TimelineMark } from './types.ts';
 
 export type TimelineSource = {
@@ -40,11 +39,6 @@ export type Survey = TimelineSource & {
 
 /** `rejoin` is absent unless the member returned under the same id. */
 type Absence = { readonly leave: JournalEntry; rejoin?: JournalEntry };
-type MemberMark = TimelineMark & { readonly memberId: string | null };
-
-/** The threads of a process that join or leave within this time share a mark. */
-const SAME_MARK_MS = 10_000;
-
 export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const { group, incompleteUntilMs, nowMs } = source;
   const retained = source.entries.filter(({ atMs }) => atMs >= (incompleteUntilMs ?? 0));
@@ -90,14 +84,6 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const names = new ProcessNames();
   for (const member of identities.values())
     yield names.count(member.processId, member, member.name.replace(/#[\w-]{6}$/, ''), 1);
-  const latestMarks = new Map<string, MemberMark>();
-  const isFirstOfProcess = (mark: MemberMark): boolean => {
-    const processId = identities.get(mark.memberId ?? '')?.processId;
-    if (processId === undefined) return true;
-    const latest = latestMarks.get(processId);
-    latestMarks.set(processId, mark);
-    return latest?.kind !== mark.kind || mark.atMs - latest.atMs > SAME_MARK_MS;
-  };
   return {
     ...source,
     entries,
@@ -106,46 +92,12 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     holders,
     absences,
     pauses,
-    marks: marks.filter(isFirstOfProcess).map(({ atMs, kind, text }) => ({ atMs, kind, text })),
+    marks: mergeMarks(marks, identities),
     processOf({ memberId, name }) {
       const member = identities.get(memberId);
       return member === undefined ? name : names.nameOf(member.processId);
     },
   };
-}
-
-/** Says how a member left in an entry, if it did. */
-export function departureText(entry: JournalEntry, memberId: string | null): string | undefined {
-  const event = entry.events?.findLast(
-    (each) => 'text' in each && each.member.memberId === memberId,
-  );
-  if (event !== undefined && 'text' in event) return event.text;
-  return entry.memberId === memberId ? temporaryLeaveText(entry) : undefined;
-}
-
-/** A static member that shuts down has no event, so only this line shows that its leave was accepted. */
-function temporaryLeaveText(entry: JournalEntry): string | undefined {
-  if (entry.cause !== 'leave') return undefined;
-  return entryLines(entry).find((line) => line.includes(' left temporarily: '));
-}
-
-function* marksOf(entry: JournalEntry): Generator<MemberMark> {
-  const { atMs, memberId, events = [] } = entry;
-  const text = entry.cause === 'leave' ? departureText(entry, memberId) : undefined;
-  if (text !== undefined) return yield { atMs, kind: 'removal', memberId, text };
-  for (const event of events) {
-    if (event.type === 'epochBumped' && event.trigger.kind === 'drain')
-      yield { atMs, kind: 'drain', memberId: null, text: event.trigger.text };
-    if (event.type === 'memberJoined')
-      yield {
-        atMs,
-        kind: 'join',
-        memberId: event.member.memberId,
-        text: joinText(event.member.name),
-      };
-    if (event.type === 'memberRemoved' && event.reason !== 'replaced')
-      yield { atMs, kind: 'removal', memberId: event.member.memberId, text: event.text };
-  }
 }
 
 export function overlaps(a: Period, b: Period): boolean {

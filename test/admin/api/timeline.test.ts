@@ -241,7 +241,10 @@ describe('the timeline of a group', () => {
     const { group, from } = await settled();
     for (const n of [3, 4]) await group.join(n, { processId: 'p3' });
     await group.harness.clock.advance(1000);
-    expect((await timelineOf(group, `from=${from}`)).markCount).to.equal(1);
+    const { marks } = await timelineOf(group, `from=${from}`);
+    expect(marks.map(({ text }) => text)).to.deep.equal([
+      'orders-3-t1 joined the group; 1 other thread followed',
+    ]);
   });
 
   it('shows the time without an owner as a lower bound in entries without a list', async () => {

@@ -2,6 +2,7 @@
 
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import { hasTemporarilyLeft } from '../../../../machines/membership/static-member.ts';
 import { isClosedByClient } from '../../../../machines/model/presence.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { type AdminDependencies, type InspectedShard, shardFor } from '../../dependencies.ts';
@@ -24,38 +25,38 @@ export function silenceTimers(
 }
 
 export function* membersWithAbsence(
-  { group, transient }: GroupView,
+  view: GroupView,
   dependencies: Dependencies,
 ): Work<MembersResponse> {
-  const { groupId } = group;
-  const response = yield* membersView(group, transient);
-  const timers = silenceTimers(groupId, dependencies);
-  if (timers === undefined) return response;
-  const thresholdMs = silenceThresholdMs({
-    settings: dependencies.settings.group(groupId),
-    transient,
-  });
+  const response = yield* membersView(view.group, view.transient);
+  const absent = yield* absentMembers(view, dependencies);
   const members = yield* mapInSteps(response.members, (row): MemberRow => {
-    if (row.state === 'away') return row;
-    if (isClosedByClient(transient.members.get(row.memberId)))
-      return { ...row, absence: 'disconnected' };
-    const silentMs = timers.elapsedMs(sessionKey(groupId, row.memberId)) ?? 0;
-    return silentMs > thresholdMs ? { ...row, absence: 'silent' } : row;
+    if (!absent.has(row.memberId)) return row;
+    const isClosed = isClosedByClient(view.transient.members.get(row.memberId));
+    return { ...row, absence: isClosed ? 'disconnected' : 'silent' };
   });
   return { ...response, members };
 }
 
-/** Returns the time since the last heartbeat of each absent member, by member id. */
+/** Returns the time since the last heartbeat of each disconnected or silent member, by member id. */
 export function* absentMembers(
-  view: GroupView,
+  { group, transient }: GroupView,
   dependencies: Dependencies,
 ): Work<Map<string, number>> {
-  const { groupId } = view.group;
-  const { timers } = shardFor(groupId, dependencies.shards);
-  const { members } = yield* membersWithAbsence(view, dependencies);
-  return new Map(
-    members
-      .filter(({ absence }) => absence !== undefined)
-      .map(({ memberId }) => [memberId, timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0]),
-  );
+  const { groupId } = group;
+  const absent = new Map<string, number>();
+  const timers = silenceTimers(groupId, dependencies);
+  if (timers === undefined) return absent;
+  const thresholdMs = silenceThresholdMs({
+    settings: dependencies.settings.group(groupId),
+    transient,
+  });
+  for (const member of group.members.values()) {
+    const { memberId } = member;
+    const silentMs = timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0;
+    const isAbsent = silentMs > thresholdMs || isClosedByClient(transient.members.get(memberId));
+    if (isAbsent && !hasTemporarilyLeft(member)) absent.set(memberId, silentMs);
+    yield;
+  }
+  return absent;
 }

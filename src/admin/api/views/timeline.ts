@@ -110,13 +110,14 @@ function* rebalancePeriod(
 function* rankTasks({ entries, holders, pauses }: Survey, period: Period): Work<string[]> {
   const ranks = new Map<string, number>();
   const raise = (tasks: Iterable<string>, rank: number): void => {
-    for (const task of tasks) ranks.set(task, Math.max(rank, ranks.get(task) ?? rank));
+    for (const task of tasks) if (rank > (ranks.get(task) ?? -Infinity)) ranks.set(task, rank);
   };
   for (const { active } of holders) yield raise(active, -1);
   for (const { atMs, events = [] } of entries) {
     const rank = atMs >= period.startMs && atMs <= period.endMs ? 0 : -1;
     for (const event of events)
-      if (event.type === 'tasksChanged') yield raise(event.removed.active ?? [], rank);
+      if (event.type === 'tasksChanged' && event.removed.active)
+        yield raise(event.removed.active, rank);
   }
   for (const [task, byStart] of pauses) {
     for (const pause of byStart.values())

@@ -19,7 +19,8 @@ import {
 const TICK_PX = 200;
 const MARK_PX = 30;
 const MARK_LINES = 3;
-const LABEL_PX_MIN = 36;
+/** A label is omitted if it does not fit, because process names differ only at their ends. */
+const CHARACTER_PX = 6.5;
 const SHADES = 6;
 
 type Props = { readonly timeline: Timeline; readonly selected: TimelinePart | undefined };
@@ -72,7 +73,9 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
         onClick={() => setParameters({ task, part: idOf(part) })}
         onKeyDown={moveSelection}
       >
-        {right - left >= LABEL_PX_MIN && labels[kind] && <Text>{labels[kind]}</Text>}
+        {right - left >= labels[kind].length * CHARACTER_PX && labels[kind] && (
+          <Text>{labels[kind]}</Text>
+        )}
       </button>
     );
   }

@@ -25,9 +25,9 @@ import { TimelineChart } from './timeline-chart.tsx';
 
 const PERIODS = { 5: '5 min', 15: '15 min', 60: '1 h', 1440: '1 day', 10080: '7 days' };
 const KEYS = {
-  active: 'Active on a process',
+  active: 'Active, coloured by process',
   warmup: 'Warm-up',
-  'pause brief': 'Change of owner',
+  'pause brief': 'Brief pause',
   pause: 'Pause',
   'pause estimate': 'Estimated pause',
   'active fades': 'Start not observed',
@@ -107,7 +107,7 @@ function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline
         return (
           <p key={cause}>
             <strong>
-              <Text>{`${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.join(', ')} paused for ${[...range].join(' to ')}.`}</Text>
+              <Text>{`${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.join(', ')} paused for ${[...range].join(' to ').replace('to about', 'to')}.`}</Text>
             </strong>{' '}
             Cause: <Text>{cause}</Text>
           </p>
@@ -152,8 +152,9 @@ function Events({ timeline: { marks, markCount } }: { readonly timeline: Timelin
         ))}
       </ol>
       <p>
-        Select a part for its times and reason. Pauses are deduced from heartbeats, so they omit a
-        group's first restoration, a hung thread, and the client's time to close a task.
+        A pause lasts from the old owner's last sign of life until the new owner has restored the
+        state. Select a part for its times and reason. Pauses are deduced from heartbeats, so they
+        omit a group's first restoration, a hung thread, and the client's time to close a task.
       </p>
     </div>
   );
