@@ -1,4 +1,4 @@
-import type { JSX } from 'preact';
+import type { JSX, TargetedKeyboardEvent } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { Timeline, TimelinePart } from '../../../history/timeline/types.ts';
 import { escapeLine } from '../../../lib/escape.ts';
@@ -126,7 +126,7 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
 }
 
 /** Left and right follow a task. Up and down take the part of the next task that starts nearest. */
-function moveSelection(event: JSX.TargetedKeyboardEvent<HTMLElement>): void {
+function moveSelection(event: TargetedKeyboardEvent<HTMLElement>): void {
   const bar = event.currentTarget;
   const tracks = [...document.querySelectorAll('.track:has(.bar)')];
   const distance = (other: HTMLElement): number => Math.abs(other.offsetLeft - bar.offsetLeft);
