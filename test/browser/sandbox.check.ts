@@ -72,7 +72,7 @@ describe('the sandbox in the console', () => {
       await see(handover().locator('.mark.from_opening.to_running'), /^C, I$/);
       await page.unrouteAll({ behavior: 'wait' });
       await link(handover(), 'Full chart').click();
-      await see(page.locator('.machine .edge'), 'receiver is silent');
+      await see(page.locator('.machine .edge'), 'a hold applies');
     });
 
     it('kills, starts, freezes, resumes, drains and stops processes, and explains what follows', async () => {

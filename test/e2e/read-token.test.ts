@@ -71,7 +71,7 @@ function requestsFor(
       ...under('/api/', 'instances groups classic-groups classic-group classic-rebalances events'),
       ...under(
         '/api/',
-        'group members tasks config lag rebalances machines machine-events topology',
+        'group members tasks config lag rebalances timeline machines machine-events topology',
       ),
       request('/api/task-history', 'task=0_0'),
       request('/api/assignment', `epoch=${epoch}`),
