@@ -128,25 +128,29 @@ function threeRounds(operations: readonly Operation[], titleOf = timed): string[
   );
 }
 
-const KAFKA_DEPLOYMENTS: readonly Operation[] = [
-  ['patient-surge', [CLASSIC.tuned]],
-  ['deployment', [CLASSIC.tuned]],
-  ['patient-surge', [CLASSIC_WARMUPS]],
-  ['deployment', [STREAMS_TUNED]],
-];
-
 /**
- * A batch of all eight arms would saturate two cores. Kafka's arms differ widely in duration, so the
- * labels give each of their groups a batch of its own, which starts as soon as another one ends.
+ * A batch of all eight arms would saturate two cores, so the labels give each a batch of its own, which
+ * starts as soon as another one ends. The longest come first.
  */
 const deploymentCases = [
-  ...KAFKA_DEPLOYMENTS.flatMap((operation, index) =>
-    threeRounds([operation]).map((title) => `${title}.${index + 1}`),
-  ),
-  ...threeRounds([['deployment', [DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby)]]),
-];
+  ...[CLASSIC.tuned, CLASSIC_WARMUPS].map((arm) => timed('patient-surge', arm)),
+  ...[
+    CLASSIC.tuned,
+    ...[DIRECT_RECIPE, GATEWAY_RECIPE].flatMap(withAndWithoutStandby),
+    STREAMS_TUNED,
+  ].map((arm) => timed('deployment', arm)),
+].map((title, index) => `${title}#${index + 1}`);
 
 const atDefaultRate = (scenario: string, arm: string): string => `${scenario}:${arm}`;
+
+/** Measures each event three times. A rolling restart stops three instances, so it needs only one group. */
+function threeEvents(operations: readonly Operation[]): string[] {
+  return operations.flatMap(([scenario, arms]) =>
+    scenario === 'rolling-restart'
+      ? arms.map((arm) => `${scenario}:${arm}#1`)
+      : threeRounds([[scenario, arms]], atDefaultRate),
+  );
+}
 
 /** The manual's command for faster takeovers: a standby, the timeout, and no standby required. */
 const TAKEOVER_RECIPE = [
@@ -261,9 +265,9 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   'large-deployments': largeDeploymentCases,
   'real-state': realStateCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
-  standbys: threeRounds(STANDBY_OPERATIONS, atDefaultRate),
+  standbys: threeEvents(STANDBY_OPERATIONS),
   'no-standbys': threeRounds(NO_STANDBY_OPERATIONS, atDefaultRate),
-  stateless: threeRounds(STATELESS_OPERATIONS, atDefaultRate),
+  stateless: threeEvents(STATELESS_OPERATIONS),
   'host-failure': threeRounds([['large-host-failure', FAILURE_ARMS]], atDefaultRate),
   returns: [...returnCases, `rolling-restart:${CLASSIC.tuned}+${REAL_VALUES}`],
   headline: [
