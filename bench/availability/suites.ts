@@ -163,7 +163,8 @@ const BOTH_MODES = [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+direct=true`];
  * With a shorter interval, classic members hear of a rebalance sooner, which helps in a restart. It does
  * not help in a failure, because the failed member's session then ends later.
  */
-const RESTART_ARMS = [`${CLASSIC.tuned}+heartbeat.interval.ms=250`, TAKEOVER_RECIPE];
+const FREQUENT_HEARTBEATS = 'heartbeat.interval.ms=250';
+const RESTART_ARMS = [`${CLASSIC.tuned}+${FREQUENT_HEARTBEATS}`, TAKEOVER_RECIPE];
 const modified = (arms: readonly string[], modifiers: string): string[] =>
   arms.map((arm) => `${arm}+${modifiers}`);
 
@@ -209,6 +210,14 @@ const returnCases = modified(
   `rolling-restart:${arm}+leave=false`,
   `kill-and-return:${arm}+${KEPT_DISK}`,
 ]);
+
+/** Kafka's shortest handovers, beside the recipe without and with Kafka's short client waits. */
+const patientCases = [
+  timed('patient-surge', `${CLASSIC_WARMUPS}+${FREQUENT_HEARTBEATS}`),
+  ...[DIRECT_RECIPE, [DIRECT_RECIPE, ...SHORT_HANDOVERS].join('+')].map((arm) =>
+    timed('deployment', arm),
+  ),
+];
 
 const quickCases = [
   timed('patient-surge', CLASSIC_WARMUPS),
@@ -262,6 +271,7 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   tuned: threeRounds(TUNED_OPERATIONS),
   replacements: threeRounds(REPLACEMENT_OPERATIONS),
   deployments: deploymentCases,
+  'patient-deployments': patientCases,
   'large-deployments': largeDeploymentCases,
   'real-state': realStateCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
@@ -294,6 +304,7 @@ const TAKEOVER_DEFAULTS: SuiteDefaults = { rest: 15, cap: 120, concurrency: 24 }
 const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
   // Four groups run beside the steady one.
   deployments: { rest: 15, cap: 800, concurrency: 43 },
+  'patient-deployments': { rest: 15, cap: 420 },
   'large-deployments': { rest: 15, records: 40_000 },
   'real-state': { rest: 15, cap: 300, concurrency: 1 },
   stateless: TAKEOVER_DEFAULTS,
