@@ -160,8 +160,8 @@ const TAKEOVER_RECIPE = [
 const FAILURE_ARMS = [CLASSIC.tuned, TAKEOVER_RECIPE];
 const BOTH_MODES = [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+direct=true`];
 /**
- * With a shorter interval, classic members hear of a rebalance sooner, which helps in a restart. It does
- * not help in a failure, because the failed member's session then ends later.
+ * With a shorter interval, classic members hear of a rebalance sooner, which helps in a restart or
+ * a deployment. It does not help in a failure, because the failed member's session then ends later.
  */
 const FREQUENT_HEARTBEATS = 'heartbeat.interval.ms=250';
 const RESTART_ARMS = [`${CLASSIC.tuned}+${FREQUENT_HEARTBEATS}`, TAKEOVER_RECIPE];
@@ -211,16 +211,21 @@ const returnCases = modified(
   `kill-and-return:${arm}+${KEPT_DISK}`,
 ]);
 
-/** Kafka's shortest handovers, beside the recipe without and with Kafka's short client waits. */
+const KAFKA_SHORTEST_HANDOVERS = timed(
+  'patient-surge',
+  `${CLASSIC_WARMUPS}+${FREQUENT_HEARTBEATS}`,
+);
+
+/** Kafka's arm has the short client waits, so the recipe runs both without and with them. */
 const patientCases = [
-  timed('patient-surge', `${CLASSIC_WARMUPS}+${FREQUENT_HEARTBEATS}`),
+  KAFKA_SHORTEST_HANDOVERS,
   ...[DIRECT_RECIPE, [DIRECT_RECIPE, ...SHORT_HANDOVERS].join('+')].map((arm) =>
     timed('deployment', arm),
   ),
 ];
 
 const quickCases = [
-  timed('patient-surge', CLASSIC_WARMUPS),
+  KAFKA_SHORTEST_HANDOVERS,
   ...[STREAMS_TUNED, DIRECT_RECIPE].map((arm) => timed('deployment', arm)),
 ];
 
@@ -311,8 +316,7 @@ const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
   standbys: TAKEOVER_DEFAULTS,
   'no-standbys': { rest: 15, cap: 130, concurrency: 48 },
   'host-failure': { rest: 15, cap: 100, concurrency: 56 },
-  // One batch runs at a time, because a setup restores real values, which saturates the machine.
-  returns: { rest: 15, cap: 200, concurrency: 1 },
+  returns: { rest: 15, cap: 200, concurrency: 48 },
   handover: { rest: 5, records: 20_000, concurrency: 40 },
   crash: { rest: 5, records: 20_000 },
 };

@@ -97,16 +97,23 @@ describe('npm run compare', () => {
       await expectNothingLeft();
     });
 
-    it("shows Kafka's plain and patient deployments, and a shorter pause with the manual's recipe", async () => {
+    it("shows Kafka's plain and patient deployments, and a recipe that pauses less than the first and ends before the second", async () => {
       const run = compare();
       expect((await run.closed)[0], run.stderr + run.stdout).to.equal(0);
-      const rows = [...run.stdout.matchAll(/^((?:Kafka|Headgate), .*?) {2,}([\d,]+) /gm)];
+      const rows = [
+        ...run.stdout.matchAll(/^((?:Kafka|Headgate), .*?) {2,}([\d,]+) .* (\d+) s$/gm),
+      ];
       expect(rows.map(([, name]) => name)).to.deep.equal([
         'Kafka, streams protocol, tuned, in a Deployment',
-        'Kafka, classic protocol, tuned, max.warmup.replicas=12, acceptable.recovery.lag=1000, waiting for balance',
+        'Kafka, classic protocol, tuned, heartbeat.interval.ms=250, max.warmup.replicas=12, acceptable.recovery.lag=1000, waiting for balance',
         'Headgate, direct mode, defaults, in a Deployment, with a drain',
       ]);
-      expect(Number(rows[2]?.[2]), run.stdout).to.be.below(Number(rows[1]?.[2]) / 2);
+      const [plain, patient, recipe] = rows.map(([, , pauses = '', duration]) => ({
+        pauseTaskS: Number(pauses.replace(',', '')),
+        durationS: Number(duration),
+      }));
+      expect(recipe?.pauseTaskS, run.stdout).to.be.below((plain?.pauseTaskS ?? 0) / 30);
+      expect(recipe?.durationS, run.stdout).to.be.below((patient?.durationS ?? 0) / 2);
       expect(run.stdout).to.match(/\nTasks paused for .*\(classic protocol, tuned, .*\).*\.\n$/);
       expect(run.stderr).to.include('Restoration is slowed on purpose');
       await expectNothingLeft();

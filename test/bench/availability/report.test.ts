@@ -283,7 +283,9 @@ describe('the availability report', () => {
   });
 
   it('runs only published arms in the quick suite', () => {
-    const published = SUITES['deployments']?.map((title) => title.split('#')[0]);
+    const published = ['deployments', 'patient-deployments']
+      .flatMap((suite) => SUITES[suite] ?? [])
+      .map((title) => title.split('#')[0]);
     expect(published).to.include.members([...(SUITES['quick'] ?? [])]);
   });
 });
