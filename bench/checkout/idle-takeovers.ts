@@ -37,7 +37,7 @@ async function startArm(server: ChildProcess, address: HostPort): Promise<Arm> {
   return { server, members };
 }
 
-/** Returns the share of a core that the server uses during one round. */
+/** Returns the percentage of a core that the server uses during one round. */
 async function measureRound({ server, members }: Arm): Promise<number> {
   const cpuBefore = (await readCpuSeconds(server)) ?? Number.NaN;
   const startMs = performance.now();
@@ -49,11 +49,11 @@ async function measureRound({ server, members }: Arm): Promise<number> {
     for (const response of await Promise.all(sent)) expectAccepted(response, 'send a heartbeat');
   }
   const cpuSeconds = ((await readCpuSeconds(server)) ?? Number.NaN) - cpuBefore;
-  return (cpuSeconds * 1_000) / (performance.now() - startMs);
+  return (100 * cpuSeconds * 1_000) / (performance.now() - startMs);
 }
 
 async function compare(arms: readonly Arm[]): Promise<void> {
-  const percent = (share: number): string => `${(100 * share).toFixed(1)}%`;
+  const percent = (value: number): string => `${value.toFixed(1)}%`;
   const extras: number[] = [];
   await Promise.all(arms.map(measureRound));
   for (let round = 1; round <= ROUNDS; round++) {
