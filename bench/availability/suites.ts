@@ -143,7 +143,7 @@ const deploymentCases = [
 
 const atDefaultRate = (scenario: string, arm: string): string => `${scenario}:${arm}`;
 
-/** Measures each event three times. A rolling restart stops three instances, so it needs only one group. */
+/** Returns three groups of each arm for a failure, and one for a rolling restart, which has three stops. */
 function threeEvents(operations: readonly Operation[]): string[] {
   return operations.flatMap(([scenario, arms]) =>
     scenario === 'rolling-restart'
