@@ -138,6 +138,7 @@ function observeMember(build: Build, isLending: boolean) {
 
 /** Returns the tagged fields that answer the only member's request for a drain, as it proceeds. */
 async function observeDrain(client: WireClient, memberEpoch: number) {
+  const seen = new Set<string>();
   const member = (first: Heartbeat, tags: Buffer) => {
     let request = first;
     let activeTasks = first.activeTasks ?? null;
@@ -146,6 +147,7 @@ async function observeDrain(client: WireClient, memberEpoch: number) {
       activeTasks = response.activeTasks ?? activeTasks;
       const tasks = { activeTasks, standbyTasks: [], warmupTasks: [] };
       request = { memberId: first.memberId ?? 'm', memberEpoch: response.memberEpoch, ...tasks };
+      seen.add(fields);
       return fields === DRAINING_AND_PROTECTED ? DRAINING : fields;
     };
   };
@@ -168,6 +170,7 @@ async function observeDrain(client: WireClient, memberEpoch: number) {
     refused: refusal.replace(/^(.{6})(?:[89a-f].)?..(..).+/, '$1 SIZE $2 MESSAGE'),
     draining,
     safe: await changeFrom(draining, staying),
+    ...(seen.has(DRAINING_AND_PROTECTED) && { protected: DRAINING_AND_PROTECTED }),
   };
 }
 

@@ -13,6 +13,7 @@ import {
   OPTIONAL_STANDBY_RELEASE,
   type Release,
   TAKEOVER_RELEASE,
+  TIMELINE_RELEASE,
 } from '../support/released-build.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
 import { WireClient } from '../support/server/wire-client.ts';
@@ -23,6 +24,7 @@ import { type Mode, runScenario, withDeployment } from './scenario.ts';
 import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
 import { collect, FIRST_RELEASE, fixture, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
 import { readUnfinishedDrain, storeUnfinishedDrain } from './stored-drain.ts';
+import { readPauses } from './stored-pauses.ts';
 import { readTakeover, storeTakeover, WITH_STANDBY, WITHOUT_STANDBY } from './stored-takeover.ts';
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
@@ -201,6 +203,9 @@ async function readAllData(server: Server, mode: Mode, release: Release) {
     ...(isSince(release, OPTIONAL_STANDBY_RELEASE) && {
       optionalStandbys: await readTakeover(server, WITHOUT_STANDBY),
       unfinishedDrain: await readUnfinishedDrain(server),
+    }),
+    ...(isSince(release, TIMELINE_RELEASE) && {
+      timeline: await readPauses(server, WITHOUT_STANDBY.groupId),
     }),
   };
   if (mode === 'standalone') return data;

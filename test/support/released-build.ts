@@ -17,6 +17,7 @@ const COMMITS = {
   '5cdea609': '5cdea6092aa61a75177540076a04e20812d079ff',
   ac2a8417: 'ac2a8417b4f8d6268b54a1e847ac9482b2fc7ea4',
   '23163e9f': '23163e9f3ef8d4daccb2267f32d5ad681f9980d7',
+  '281fcec5': '281fcec54f8364f4d58b8d2a68ddd495812fc783',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
@@ -31,6 +32,8 @@ export const RETURNS_RELEASE: Release = '5cdea609';
 export const TAKEOVER_RELEASE: Release = 'ac2a8417';
 /** Version 0.7.0, the first release with optional standbys and unfinished drains. */
 export const OPTIONAL_STANDBY_RELEASE: Release = '23163e9f';
+/** Version 0.8.0, the first release that stores the pauses of single tasks. */
+export const TIMELINE_RELEASE: Release = '281fcec5';
 /** The releases with direct mode and the Java library, oldest first. */
 export const DIRECT_RELEASES: readonly Release[] = [
   DIRECT_RELEASE,
@@ -38,6 +41,7 @@ export const DIRECT_RELEASES: readonly Release[] = [
   RETURNS_RELEASE,
   TAKEOVER_RELEASE,
   OPTIONAL_STANDBY_RELEASE,
+  TIMELINE_RELEASE,
 ];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
 export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];
