@@ -3,7 +3,7 @@
 import { OPTIONAL_STANDBY, SHORT_HANDOVERS } from './case.ts';
 
 const HEADGATE_GROUPS = 3;
-const LAST_RELEASE = '23163e9f';
+const LAST_RELEASE = '281fcec5';
 
 type Row = {
   readonly scenario: string;
@@ -200,9 +200,12 @@ const STANDBY_OPERATIONS: readonly Operation[] = [
  */
 const KEPT_DISK = 'commit.interval.ms=250';
 
+/** The last release that waits for a large task without a caught-up standby, whatever the configs. */
+const WAITING_RELEASE = '23163e9f';
+
 /** Instances that keep returning with their disks, for which an early removal may not pay. */
 const returnCases = modified(
-  [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+release=${LAST_RELEASE}`],
+  [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+release=${WAITING_RELEASE}`],
   REAL_VALUES,
 ).flatMap((arm) => [
   `repeated-freezes:${arm}`,
