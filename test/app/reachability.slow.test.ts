@@ -1,7 +1,7 @@
 /**
  * Each case silences one of two processes, under a fault that only one guard notices. The cases wait
  * for real timeouts, so they run concurrently, each with its own servers and fake brokers.
- * `broker-outage.test.ts` covers the effect of an outage on session timeouts.
+ * `broker-outage.slow.test.ts` covers the effect of an outage on session timeouts.
  */
 
 import { monitorEventLoopDelay } from 'node:perf_hooks';

@@ -41,7 +41,7 @@ describe('the selection of tests in CI', () => {
   });
 
   it('gives a file to the longest pattern that matches it', () => {
-    const names = ['e2e/drain-x', 'e2e/x', 'lag/x.slow', 'workers/x.slow', 'model/x-mutants'];
+    const names = ['e2e/drain-x', 'e2e/x', 'lag/x.slow', 'workers/assignors/x.slow', 'model/x-mutants'];
     const extended = parseWith(...names.map((name) => `${name}.test.js`));
     const partOf = (name: string) =>
       extended.find(({ files }) => files.map(nameOf).includes(name))?.part;
@@ -71,7 +71,7 @@ describe('the selection of tests in CI', () => {
 
   for (const [path, areas] of [
     ['docs/concepts.md', []],
-    ['test/lag/verdict.test.ts', []],
+    ['test/lag/verdict.slow.test.ts', []],
     ['test/recorded/README.md', []],
     ['machines/drain/marks.ts', ['models', 'protocol', 'server']],
     ['src/ha/deleted.ts', ['models', 'cluster', 'server']],
