@@ -14,7 +14,7 @@ const RUN_COMMANDS = fileURLToPath(new URL('run-commands.js', import.meta.url));
 export const SERVER_WAIT = { timeoutMs: 30_000, pause: () => sleep(20) };
 
 export type Settings = Readonly<Record<string, string | number>>;
-type LogRecord = {
+export type LogRecord = {
   level?: number | string;
   tokenKind?: string;
   admin?: string;
@@ -29,6 +29,13 @@ export type Server = {
   readonly log: readonly LogRecord[];
   request(path: string): Promise<Response>;
   get<T = unknown>(path: string): Promise<T>;
+};
+
+export type StartedServer = {
+  readonly log: readonly LogRecord[];
+  /** Returns standard output so far, and throws if the server has exited. */
+  output(): string;
+  stop(): Promise<unknown>;
 };
 
 /** A built checkout of Headgate, used only through its executable. */
@@ -76,25 +83,12 @@ export class Build {
     const flags = Object.entries({ port: 0, 'admin.port': 0, ...settings }).map(
       ([name, value]) => `--set=${name}=${value}`,
     );
-    const options = { env: {}, timeout: PROCESS_TIMEOUT_MS };
-    const child = spawn(process.execPath, [this.main, 'serve', ...flags], options);
-    const closed = once(child, 'close');
-    const stdout: string[] = [];
-    const stderr: string[] = [];
-    const log: LogRecord[] = [];
-    createInterface(child.stdout).on('line', (line) => stdout.push(line));
-    createInterface(child.stderr).on('line', (line) => {
-      stderr.push(line);
-      if (line.startsWith('{')) log.push(JSON.parse(line));
-    });
+    const { output, log, stop } = this.start(['serve', ...flags]);
     let client: WireClient | undefined;
     try {
       const port = await waitFor(
         'the "Headgate ready on" line',
-        () => {
-          if (child.exitCode !== null) throw new Error(`The server exited: ${stderr.join('\n')}`);
-          return /^Headgate ready on 127\.0\.0\.1:(\d+)$/m.exec(stdout.join('\n'))?.[1];
-        },
+        () => /^Headgate ready on 127\.0\.0\.1:(\d+)$/m.exec(output())?.[1],
         SERVER_WAIT,
       );
       const admin = await waitFor(
@@ -108,8 +102,32 @@ export class Build {
       return await work({ client, port: Number(port), admin, log, request, get });
     } finally {
       client?.destroy();
-      child.kill('SIGTERM');
-      await closed;
+      await stop();
     }
+  }
+
+  protected start(args: readonly string[]): StartedServer {
+    const options = { env: {}, timeout: PROCESS_TIMEOUT_MS };
+    const child = spawn(process.execPath, [this.main, ...args], options);
+    const closed = once(child, 'close');
+    const stdout: string[] = [];
+    const stderr: string[] = [];
+    const log: LogRecord[] = [];
+    createInterface(child.stdout).on('line', (line) => stdout.push(line));
+    createInterface(child.stderr).on('line', (line) => {
+      stderr.push(line);
+      if (line.startsWith('{')) log.push(JSON.parse(line));
+    });
+    return {
+      log,
+      output() {
+        if (child.exitCode !== null) throw new Error(`The server exited: ${stderr.join('\n')}`);
+        return stdout.join('\n');
+      },
+      stop() {
+        child.kill('SIGTERM');
+        return closed;
+      },
+    };
   }
 }

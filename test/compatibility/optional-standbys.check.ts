@@ -8,10 +8,10 @@ import {
   skipWithoutRelease,
 } from '../support/released-build.ts';
 import { Build, type Server } from './build.ts';
+import { InProcessBuild } from './in-process-build.ts';
 import { configure, topology, withDeployment } from './scenario.ts';
-import { PROJECT_ROOT } from './snapshot.ts';
 
-const CURRENT = new Build(PROJECT_ROOT);
+const CURRENT = new InProcessBuild();
 const CONFIGS = {
   'streams.takeover.timeout.ms': 4_000,
   'streams.takeover.standby.required': 'false',

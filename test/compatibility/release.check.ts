@@ -2,9 +2,21 @@ import { libraryJar } from '../support/direct/java-library.ts';
 import { extendedSuite } from '../support/extended.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
 import { ALL_RELEASES } from '../support/released-build.ts';
+import { InProcessBuild } from './in-process-build.ts';
 import { BENCHMARK_PROBES, RECORDED_PROBES } from './recorded-probes.ts';
 import { testProbe } from './snapshot.ts';
 import { probeBackup, storedDataProbes } from './stored-data.ts';
+
+/** These probes need the executable's exit codes, environment, standard streams or log. */
+const EXECUTABLE_PROBES = [
+  'standalone-server',
+  'group-commands',
+  'environment',
+  'flags',
+  'assignments',
+  'read-token',
+];
+const IN_PROCESS = new InProcessBuild();
 
 describe('compatibility with the releases', () => {
   for (const { name, probe, snapshots } of RECORDED_PROBES) {
@@ -24,17 +36,23 @@ describe('compatibility with the releases', () => {
         });
         testProbe(probe, snapshots);
       });
-    } else if (!BENCHMARK_PROBES.includes(name)) {
+    } else if (EXECUTABLE_PROBES.includes(name)) {
       testProbe(probe, snapshots);
+    } else if (!BENCHMARK_PROBES.includes(name)) {
+      testProbe(probe, snapshots, IN_PROCESS);
     }
   }
 
   for (const release of ALL_RELEASES) {
     for (const [name, probe] of Object.entries(storedDataProbes(release)))
-      testProbe(probe, [`${release}/${name}`]);
+      testProbe(probe, [`${release}/${name}`], IN_PROCESS);
 
     describe(`a restored backup of ${release}`, () => {
-      testProbe((build) => probeBackup(build, release), [`${release}/standalone-level`]);
+      testProbe(
+        (build) => probeBackup(build, release),
+        [`${release}/standalone-level`],
+        IN_PROCESS,
+      );
     });
   }
 });

@@ -105,9 +105,13 @@ export function additions(earlier: readonly unknown[], observed: unknown): unkno
 }
 
 /** Declares a test that compares what the probe observes in this checkout with the snapshots. */
-export function testProbe(probe: Probe, snapshots: readonly string[]): void {
+export function testProbe(
+  probe: Probe,
+  snapshots: readonly string[],
+  build: Build = new Build(PROJECT_ROOT),
+): void {
   it(`preserves everything recorded in ${snapshots.join(' and ')}`, async () => {
-    const observed = await probe(new Build(PROJECT_ROOT));
+    const observed = await probe(build);
     const changes = snapshots
       .flatMap((name) => breakingChanges(readSnapshot(name), observed))
       .filter((change) => !WIDENED_RANGES.includes(change));

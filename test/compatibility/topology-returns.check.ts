@@ -14,11 +14,11 @@ import {
 import { waitFor } from '../support/wait-for.ts';
 import { counting } from '../topology-view/samples.ts';
 import { Build, SERVER_WAIT, type Server, type Settings } from './build.ts';
+import { InProcessBuild } from './in-process-build.ts';
 import { withDeployment } from './scenario.ts';
-import { PROJECT_ROOT } from './snapshot.ts';
 import { KAFKA_STORE, withGateway } from './stored-data.ts';
 
-const CURRENT = new Build(PROJECT_ROOT);
+const CURRENT = new InProcessBuild();
 const SETTINGS = { 'group.streams.assignment.interval.ms': 0 };
 const PARTITIONS = [0, 1, 2, 3];
 /** The source topic of each subtopology. The new version adds a pipeline. */
