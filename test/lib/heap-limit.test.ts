@@ -32,6 +32,8 @@ describe('the guards of a heap with a large young generation', () => {
       };
       console.log(JSON.stringify([guards.defaultGroupStateBytesMax(), ...[90, 100, 122, 126].map(checkAt)]));`;
     const flags = ['--max-old-space-size=128', '--max-semi-space-size=64', '--expose-gc'];
+    // V8 would sometimes take the script's own collections in a row for a heap that is exhausted.
+    flags.push('--no-detect-ineffective-gcs-near-heap-limit');
     const output = execFileSync(process.execPath, [...flags, '--input-type=module', '-e', script]);
     expect(JSON.parse(`${output}`)).to.deep.equal([
       Math.floor(0.4 * 128 * MIB),
