@@ -5,15 +5,19 @@ import { expect } from 'chai';
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 import { waitFor } from '../support/wait-for.ts';
 
-const EXECUTABLES = ['chromium', 'chromium-browser', 'google-chrome'];
+const BROWSERS = ['chromium', 'chromium-browser', 'google-chrome'];
+/** Chromium without its user interface. The whole browser draws a new window for each test. */
+const HEADLESS_SHELL = 'chromium-headless-shell';
+/** The themes differ only in their colours, so the other rules need to run in just one of them. */
+const COLOUR_RULES = ['color-contrast', 'link-in-text-block'];
 
-export function findChromium(): string {
-  const path = (process.env['PATH'] ?? '')
-    .split(delimiter)
-    .flatMap((folder) => EXECUTABLES.map((name) => join(folder, name)))
-    .find(existsSync);
+/** Returns the path of the first of `names` that is on the `PATH`. */
+export function findChromium(names: readonly string[] = BROWSERS): string {
+  const folders = (process.env['PATH'] ?? '').split(delimiter);
+  const paths = names.flatMap((name) => folders.map((folder) => join(folder, name)));
+  const path = paths.find(existsSync);
   if (path === undefined)
-    throw new Error(`Browser tests need one of these on PATH: ${EXECUTABLES.join(', ')}`);
+    throw new Error(`Browser tests need one of these on PATH: ${names.join(', ')}`);
   return path;
 }
 
@@ -28,7 +32,7 @@ export function withPage(onPage: (page: Page) => void): void {
 
   before(async () => {
     browser = await chromium.launch({
-      executablePath: findChromium(),
+      executablePath: findChromium([HEADLESS_SHELL, ...BROWSERS]),
       args: ['--disable-gpu', '--disable-quic'],
     });
   });
@@ -99,8 +103,12 @@ export async function expectAccessible(
     await page.emulateMedia({ colorScheme });
     if (folder)
       await page.screenshot({ path: join(folder, `${name}-${colorScheme}.png`), fullPage: true });
+    const options: axe.RunOptions = {
+      resultTypes: ['violations'],
+      ...(colorScheme === 'dark' && themes.includes('light') && { runOnly: COLOUR_RULES }),
+    };
     const violations = await page.evaluate<axe.Result[]>(
-      "axe.run({ resultTypes: ['violations'] }).then((result) => result.violations)",
+      `axe.run(${JSON.stringify(options)}).then((result) => result.violations)`,
     );
     found.push(...violations.map(({ id, nodes }) => `${colorScheme}: ${id}: ${nodes[0]?.html}`));
   }
