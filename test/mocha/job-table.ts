@@ -4,13 +4,13 @@ import { PARTS } from './parts.ts';
 
 export const TABLE = 'test/mocha/jobs.tsv';
 export const EXTENDED_TIMES = 'test/mocha/extended-times.tsv';
-const ROW = /^(\S+)\t(yes|long|no)\t(\d+)\t(\d+)\t(.+)$/;
+const ROW = /^(\S+)\t(yes|long|no|simulated)\t(\d+)\t(\d+)\t(.+)$/;
 const SUITES = ['unit', 'slow', 'model', 'recorded', 'install', 'e2e', 'browser', 'interop'];
 
 /** The name of a job is an npm command, or a pattern for the names of test files. */
 export type Row = ReturnType<typeof parseRow>;
 type Times = Pick<Row, 'name' | 'elapsedSeconds' | 'cpuSeconds'>;
-type MochaConfig = { spec: string[]; ignore?: string[]; timeout: number };
+type MochaConfig = { spec: string[]; ignore?: string[]; timeout: number; require?: string[] };
 
 export const configOf = (suite: string): MochaConfig =>
   JSON.parse(readFileSync(suite === 'unit' ? '.mocharc.json' : `test/mocha/${suite}.json`, 'utf8'));
@@ -21,11 +21,13 @@ export const nameOf = (file: string): string => file.replace(/^dist\/test\/|\.\w
 function parseRow(line: string) {
   const [, part = '', timers, elapsed, cpu, name = ''] = ROW.exec(line) ?? [];
   if (!PARTS.includes(part))
-    throw new Error(`Expected a step or an area, yes, long or no, two times and tests: ${line}`);
+    throw new Error(`Expected a step or an area, a kind of timers, two times and tests: ${line}`);
   const times = { elapsedSeconds: Number(elapsed), cpuSeconds: Number(cpu) };
   // A job whose real timeouts are all long tolerates a neighbour, like a job without any.
   const hasShortTimers = timers === 'yes';
-  return { part, name, timers, hasShortTimers, ...times, suite: 'unit', files: [] as string[] };
+  const hasRealTimers = hasShortTimers || timers === 'long';
+  const kind = { timers, hasShortTimers, hasRealTimers };
+  return { part, name, ...kind, ...times, suite: 'unit', files: [] as string[] };
 }
 
 const parseRows = (text: string): Row[] => text.trimEnd().split('\n').slice(1).map(parseRow);
@@ -63,7 +65,7 @@ export function extendedRows(
 ): Row[] {
   const recorded = parseRows(text);
   return rows.flatMap((row) => {
-    const isSplit = row.timers !== 'no' && row.files.length > 1;
+    const isSplit = row.hasRealTimers && row.files.length > 1;
     return (isSplit ? row.files.map(nameOf) : [row.name]).map((name) => {
       const { elapsedSeconds = 0, cpuSeconds = 0 } = recorded.find((r) => r.name === name) ?? {};
       return { ...row, name, elapsedSeconds, cpuSeconds };

@@ -1,7 +1,9 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** Linux reports CPU time in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
+/** Without `/proc`, as on macOS, only a job's process group is killed, and no CPU time is known. */
+const HAS_PROC = existsSync('/proc/self/stat');
 
 type ProcessStatus = {
   readonly pid: number;
@@ -55,7 +57,7 @@ export class ProcessTree {
 
   /** Looks for new descendants, and returns the pids of all that are running. */
   sample(): ReadonlySet<number> {
-    const processes = readdirSync('/proc')
+    const processes = (HAS_PROC ? readdirSync('/proc') : [])
       .filter((name) => /^\d+$/.test(name))
       .flatMap((name) => readProcess(Number(name)) ?? []);
     const members = new Set(processes.filter(({ id }) => this.#ids.has(id)));
@@ -73,7 +75,7 @@ export class ProcessTree {
   }
 
   kill(): void {
-    for (const pid of this.sample()) {
+    for (const pid of HAS_PROC ? this.sample() : [-this.#rootPid]) {
       try {
         process.kill(pid, 'SIGKILL');
       } catch {

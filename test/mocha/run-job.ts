@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { IS_EXTENDED } from '../support/extended.ts';
+import { withLowPriority } from './low-priority.ts';
 import { ProcessTree, readProcess } from './process-tree.ts';
 import type { JobResult } from './summary.ts';
 
@@ -16,6 +17,7 @@ export type Job = {
   /** Mocha's options, or a command line. */
   readonly work: object | string;
   readonly environment: Readonly<Record<string, string>>;
+  readonly hasLowPriority: boolean;
 };
 
 const running = new Set<ProcessTree>();
@@ -32,8 +34,9 @@ export async function runJob(job: Job, worker: number, folder: string): Promise<
   const tallyFile = join(folder, 'tally');
   const { part, name, work } = job;
   if (typeof work === 'object') writeFileSync(configFile, JSON.stringify(work));
-  const [program = '', ...args] =
+  const command =
     typeof work === 'string' ? work.split(' ') : [process.execPath, MOCHA, '--config', configFile];
+  const [program = '', ...args] = job.hasLowPriority ? withLowPriority(command) : command;
   // The workers of `npm test` have numbers of their own.
   const ports = typeof work === 'string' ? {} : { TEST_WORKER: `${worker}` };
 

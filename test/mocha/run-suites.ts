@@ -16,6 +16,7 @@ import {
   type Row,
   TABLE,
 } from './job-table.ts';
+import { canLowerPriority } from './low-priority.ts';
 import { affectedAreas, PARTS, STEPS } from './parts.ts';
 import { type Job, killJobs, runJob } from './run-job.ts';
 import { schedule } from './schedule.ts';
@@ -23,6 +24,7 @@ import { formatCounts, type JobResult, summarize, tallyOf } from './summary.ts';
 
 const CASES_FACTOR = IS_EXTENDED ? 3 : 1;
 const MORE_CASES = IS_EXTENDED ? { TEST_TIMES: `${CASES_FACTOR}` } : {};
+const LONG_TIMEOUTS = './dist/test/mocha/long-timeouts.js';
 
 const { values: options, positionals: filters } = parseArgs({
   options: { since: { type: 'string' }, measure: { type: 'boolean' } },
@@ -45,22 +47,32 @@ if (unknown !== undefined) throw new Error(`"${unknown}" selects no step, area o
 const named = [...filters, ...(options.since === undefined ? [] : partsSince(options.since))];
 const wholeParts = PARTS.filter((part) => named.length === 0 || named.includes(part));
 
+// The long cases have not been tried beside other jobs.
+const usesLowPriority = !IS_EXTENDED && (await canLowerPriority());
+if (!IS_EXTENDED && !usesLowPriority)
+  console.log(
+    'Cannot lower the priority of a job, so none runs beside the jobs with short timers.',
+  );
+
 function jobsOf(row: Row): (Row & Job)[] {
   const { part, suite } = row;
   const isWhole = wholeParts.includes(part);
   const files = row.files.filter((file) => isWhole || texts.some((t) => nameOf(file).includes(t)));
   const isUnit = suite === 'unit' || suite === 'slow';
-  const job = { ...row, environment: isUnit || suite === 'e2e' ? MORE_CASES : {} };
+  const hasLowPriority = usesLowPriority && row.timers === 'simulated';
+  const job = { ...row, hasLowPriority, environment: isUnit || suite === 'e2e' ? MORE_CASES : {} };
+  const config = configOf(suite);
+  if (hasLowPriority) config.require = [...(config.require ?? []), LONG_TIMEOUTS];
   // A property test with more cases gets more time for them.
-  const timeout = configOf(suite).timeout * (isUnit ? CASES_FACTOR : 1);
+  const timeout = config.timeout * (isUnit ? CASES_FACTOR : 1);
   const args = row.name === 'npm test' && IS_EXTENDED ? ` -- --timeout ${timeout}` : '';
   if (suite === 'unit' && isWhole) return [{ ...job, work: row.name + args }];
   const jobOf = (spec: string[]) => ({
     ...job,
     name: spec.length === row.files.length ? row.name : spec.map(nameOf).join(', '),
-    work: { ...configOf(suite), timeout, spec, parallel: false, 'forbid-only': true },
+    work: { ...config, timeout, spec, parallel: false, 'forbid-only': true },
   });
-  if (!IS_EXTENDED || job.timers === 'no') return files.length > 0 ? [jobOf(files)] : [];
+  if (!IS_EXTENDED || !job.hasRealTimers) return files.length > 0 ? [jobOf(files)] : [];
   // The table does not measure the long cases, so each file runs alone.
   return files.map((file) => ({ ...jobOf([file]), elapsedSeconds: 0 }));
 }

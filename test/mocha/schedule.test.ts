@@ -3,7 +3,12 @@ import { ManualClock } from '../support/manual-clock.ts';
 import { type Load, schedule } from './schedule.ts';
 
 function job(name: string, elapsedSeconds: number, cores: number, hasShortTimers = true): Load {
-  return { name, elapsedSeconds, cpuSeconds: cores * elapsedSeconds, hasShortTimers };
+  const cpuSeconds = cores * elapsedSeconds;
+  return { name, elapsedSeconds, cpuSeconds, hasShortTimers, hasLowPriority: false };
+}
+
+function lowPriority(elapsedSeconds: number): Load {
+  return { ...job(`low ${elapsedSeconds}`, elapsedSeconds, 1, false), hasLowPriority: true };
 }
 
 /** Returns when and on which worker each job started. An unmeasured job takes a second. */
@@ -36,6 +41,26 @@ describe('the schedule of a CI run', () => {
       'model 20 at 30 on 0',
       'model 10 at 30 on 1',
       'model 5 at 40 on 1',
+    ]);
+  });
+
+  it('runs one job with low priority beside the others, which never wait for it', async () => {
+    const jobs = [job('browser', 40, 1, false), job('a', 20, 1.3), job('b', 10, 1.3)];
+    expect(await startsOf(...jobs, lowPriority(25), lowPriority(6))).to.deep.equal([
+      'a at 0 on 0',
+      'low 25 at 0 on 1',
+      'b at 20 on 0',
+      'low 6 at 25 on 1',
+      'browser at 30 on 0',
+    ]);
+  });
+
+  it('runs two jobs with low priority at once when the others have ended', async () => {
+    expect(await startsOf(job('a', 5, 0.1), ...[30, 20, 10].map(lowPriority))).to.deep.equal([
+      'a at 0 on 0',
+      'low 30 at 0 on 1',
+      'low 20 at 5 on 0',
+      'low 10 at 25 on 0',
     ]);
   });
 

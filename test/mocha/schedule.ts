@@ -5,7 +5,9 @@ const REAL_TIME_CORES_MAX = 1.4;
 /** Each worker has its own range of ports. */
 const WORKERS = [0, 1, 2, 3];
 
-export type Load = Pick<Row, 'name' | 'hasShortTimers' | 'elapsedSeconds' | 'cpuSeconds'>;
+export type Load = Pick<Row, 'name' | 'hasShortTimers' | 'elapsedSeconds' | 'cpuSeconds'> & {
+  readonly hasLowPriority: boolean;
+};
 
 /** A job without short timers takes one core. An unmeasured job runs alone. */
 function shareOf({ elapsedSeconds, cpuSeconds, hasShortTimers }: Load): number {
@@ -13,20 +15,35 @@ function shareOf({ elapsedSeconds, cpuSeconds, hasShortTimers }: Load): number {
   return hasShortTimers ? Math.min(1, cpuSeconds / elapsedSeconds / REAL_TIME_CORES_MAX) : 0.5;
 }
 
-/** Starts the longest job that fits beside those that are running, until all have run. */
+function fits(next: Load, others: readonly Load[]): boolean {
+  return (
+    others.every(({ hasShortTimers }) => hasShortTimers === next.hasShortTimers) &&
+    others.reduce((sum, other) => sum + shareOf(other), shareOf(next)) <= 1
+  );
+}
+
+/**
+ * Starts the longest job that fits beside those that are running, until all have run. One job with
+ * low priority runs beside any others, on the CPU time that they leave. The jobs with short timers
+ * come first, because they leave the most.
+ */
 export async function schedule<Job extends Load>(
   jobs: readonly Job[],
   run: (job: Job, worker: number) => Promise<void>,
 ): Promise<void> {
-  const waiting = [...jobs].sort((a, b) => b.elapsedSeconds - a.elapsedSeconds);
+  const waiting = [...jobs].sort(
+    (a, b) => +b.hasShortTimers - +a.hasShortTimers || b.elapsedSeconds - a.elapsedSeconds,
+  );
   const running = new Map<number, { readonly job: Job; readonly ended: Promise<unknown> }>();
   while (waiting.length + running.size > 0) {
     const others = [...running.values()].map(({ job }) => job);
     const worker = WORKERS.find((index) => !running.has(index));
-    const job = waiting.find(
-      (next) =>
-        others.every(({ hasShortTimers }) => hasShortTimers === next.hasShortTimers) &&
-        others.reduce((sum, other) => sum + shareOf(other), shareOf(next)) <= 1,
+    const normal = others.filter(({ hasLowPriority }) => !hasLowPriority);
+    const isOnlyLowLeft = waiting.every(({ hasLowPriority }) => hasLowPriority);
+    const job = waiting.find((next) =>
+      next.hasLowPriority
+        ? normal.length === others.length || (isOnlyLowLeft && fits(next, others))
+        : fits(next, normal),
     );
     if (job === undefined || worker === undefined) {
       await Promise.race([...running.values()].map(({ ended }) => ended));

@@ -23,6 +23,16 @@ describe('the selection of tests in CI', () => {
     expect([...new Set(rows.map(({ part }) => part))]).to.deep.equal(PARTS);
   });
 
+  it('keeps tests of the machines, a shard actor, the worker pool and a server in npm test', () => {
+    expect(rows.find(({ name }) => name === 'npm test')?.files.map(nameOf)).to.include.members([
+      'machines/traces',
+      'actors/shard/shard-actor',
+      'workers/pool',
+      'server/connection',
+      'app/coordinator',
+    ]);
+  });
+
   it('takes only the times from a measured job', () => {
     const result = { part: 'files', name: 'npm run check', elapsedSeconds: 7.2, cpuSeconds: 3 };
     expect(formatTable(rows, [result])).to.equal(
@@ -33,15 +43,21 @@ describe('the selection of tests in CI', () => {
   it('collects the times of several extended runs, with a row for each file with real timers', () => {
     const measure = (earlier: string, name: string) =>
       formatTable(extendedRows(rows, earlier), [{ name, elapsedSeconds: 7.2, cpuSeconds: 3 }]);
-    const lines = measure(measure('', 'e2e/limits'), 'model/*').trimEnd().split('\n').slice(1);
+    const lines = measure(measure('', 'e2e/own-login'), 'model/*').trimEnd().split('\n').slice(1);
     expect(lines.filter((line) => !line.includes('\t0\t0\t'))).to.deep.equal([
-      'models\tno\t8\t3\tmodel/*',
-      'server\tyes\t8\t3\te2e/limits',
+      'models\tsimulated\t8\t3\tmodel/*',
+      'server\tyes\t8\t3\te2e/own-login',
     ]);
   });
 
   it('gives a file to the longest pattern that matches it', () => {
-    const names = ['e2e/drain-x', 'e2e/x', 'lag/x.slow', 'workers/assignors/x.slow', 'model/x-mutants'];
+    const names = [
+      'e2e/drain-x',
+      'e2e/x',
+      'lag/x.slow',
+      'workers/assignors/x.slow',
+      'model/x-mutants',
+    ];
     const extended = parseWith(...names.map((name) => `${name}.test.js`));
     const partOf = (name: string) =>
       extended.find(({ files }) => files.map(nameOf).includes(name))?.part;
