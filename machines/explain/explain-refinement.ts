@@ -213,7 +213,7 @@ const WAIT_TEXT: Readonly<Record<WarmupStatus, Phrase>> = {
     `until a warm-up slot is free for ${owner} (num.warmup.replicas is ${settings.numWarmupReplicas}` +
     (settings.drainWarmupsMax === undefined
       ? ')'
-      : `, and drains may use ${settings.drainWarmupsMax})`),
+      : `, and drains may use ${settings.drainWarmupsMax} on several threads)`),
   deferred: ({ owner }) => `until ${owner} has had a warm-up, which is deferred`,
   measuring: ({ owner }) => `until the changelog size shows whether ${owner} needs a warm-up`,
   unheard: ({ owner }) => `until ${owner} sends its first heartbeat since the group was loaded`,

@@ -4,13 +4,17 @@
  *
  * A drain has a deadline, and a stop without one would restore all tasks at once too. Unless that
  * number was set explicitly, drains may therefore fill `max.warmup.replicas` slots. For example, the
- * six tasks of a draining process warm up together by default. Any other move then waits until fewer
- * than two warm-ups remain.
+ * six tasks of a draining process warm up together on six threads. Any other move then waits until
+ * fewer than two warm-ups remain.
+ *
+ * The further slots go to further threads, because the warm-ups of a thread share its restoration
+ * rate. Suppose that a thread restores 5,000 records per second, and that 12 tasks write 450 each.
+ * Together they never catch up. Two at a time gain 4,100 records per second, and then become active.
  */
 
-import { type MovementIndex, NONE } from '../model/movement-index.ts';
+import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
 import type { MovementPlan, RefinerLimits } from '../model/refinement.ts';
-import { processOf, replicasOn } from './find-movements.ts';
+import { membersOf, processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /**
@@ -26,7 +30,7 @@ export function allocateSlots(
   index: MovementIndex,
   reports: Reports,
   plans: readonly MovementPlan[],
-  { warmupsMax, drainWarmupsMax }: Pick<RefinerLimits, 'warmupsMax' | 'drainWarmupsMax'>,
+  { warmupsMax, drainWarmupsMax, isHandoverOverdue }: RefinerLimits,
 ): { readonly allocated: ReadonlySet<number>; readonly nextInLine: ReadonlySet<string> } {
   const nextInLine = new Set<string>();
   const allocated = new Set<number>();
@@ -36,25 +40,43 @@ export function allocateSlots(
   // A warm-up keeps its slot until its promotion or revocation is complete.
   let occupied = index.warmupCount;
   let claimed = 0;
+  // For each member, the warm-ups that start now, and its claims so far.
+  const startedOn = new Int32Array(index.members.length);
+  const claimedOn = new Int32Array(index.members.length);
+  const mayClaim = (movement: number): boolean =>
+    plans[movement]?.claim !== 'new' ||
+    (claimedOn[index.targetOwners[movement] ?? NONE] ?? 0) < warmupsMax;
+  const isFull = (member: number): boolean =>
+    !isHandoverOverdue && countWarmups(index, member) + (startedOn[member] ?? 0) >= warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
     const slots = mayUseDrainSlots(rank) ? drainWarmupsMax : warmupsMax;
     for (; claimed < slots || occupied < slots; claimed++) {
-      const movement = findBest(index, plans, loads, { ranks, rank });
+      const movement = findBest(index, plans, loads, { ranks, rank, mayClaim });
       if (movement === NONE) break;
       ranks[movement] = NO_CLAIM;
       const { claim, standbyHost } = plans[movement] ?? {};
       const targetOwner = index.targetOwners[movement] ?? NONE;
+      claimedOn[targetOwner] = (claimedOn[targetOwner] ?? 0) + 1;
       // The load grows only if the target process has no replica of the task yet.
       if (claim === 'new' && standbyHost === NONE) loads.add(targetOwner, 1);
-      if (claim === 'new' && occupied >= slots) {
+      if (claim === 'new' && (occupied >= slots || isFull(targetOwner))) {
         nextInLine.add(index.members[targetOwner]?.memberId ?? '');
         continue;
       }
       allocated.add(movement);
       if (claim === 'new') occupied++;
+      // A warm-up that comes from another member of the process is not new to the group.
+      if (!membersOf(index.replicas, movement).includes(targetOwner))
+        startedOn[targetOwner] = (startedOn[targetOwner] ?? 0) + 1;
     }
   }
   return { allocated, nextInLine };
+}
+
+/** Counts a member's warm-ups, including those that it has yet to revoke. */
+function countWarmups({ members, taskIndex }: MovementIndex, member: number): number {
+  const { assigned, revokedWarmups } = members[member] as RefinerMember;
+  return taskIndex.countIn(assigned.warmup) + taskIndex.countIn(revokedWarmups);
 }
 
 /** Tracks the load of each process during allocation. */
@@ -163,6 +185,13 @@ function rankClaims(
   return ranks;
 }
 
+type Candidates = {
+  readonly ranks: Uint8Array;
+  readonly rank: number;
+  /** False for a new warm-up whose target owner has claimed all the slots that a member may have. */
+  readonly mayClaim: (movement: number) => boolean;
+};
+
 /**
  * Returns the next movement in `rank`, or `NONE`. The drain that began first is served first,
  * because its process is the nearest to being killed. Ties go to the least loaded target process,
@@ -172,14 +201,14 @@ function findBest(
   { members, holders, targetOwners }: MovementIndex,
   plans: readonly MovementPlan[],
   loads: ProcessLoads,
-  { ranks, rank }: { readonly ranks: Uint8Array; readonly rank: number },
+  { ranks, rank, mayClaim }: Candidates,
 ): number {
   let best = NONE;
   let bestExpiryMs = Number.POSITIVE_INFINITY;
   let bestOwnerLoad = Number.POSITIVE_INFINITY;
   let bestRunnerLoad = Number.NEGATIVE_INFINITY;
   for (let movement = 0; movement < ranks.length; movement++) {
-    if (ranks[movement] !== rank) continue;
+    if (ranks[movement] !== rank || !mayClaim(movement)) continue;
     const expiryMs =
       members[holders[movement] ?? NONE]?.drainExpiresAtMs ?? Number.POSITIVE_INFINITY;
     if (expiryMs > bestExpiryMs) continue;

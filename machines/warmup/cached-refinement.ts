@@ -125,6 +125,7 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
   return {
     warmupsMax: settings.numWarmupReplicas,
     drainWarmupsMax: drainWarmupsMaxOf(settings),
+    isHandoverOverdue: isHandoverOverdue(builder),
     acceptableRecoveryLag: settings.acceptableRecoveryLag,
     nowMs: context.nowMs,
     targetAtMs: builder.group.assignmentTimestampMs,
@@ -136,6 +137,23 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
     pinnedTasks: pinnedTasks(builder),
     defersReplicas: deferralRemainingMs(builder, context) > 0,
   };
+}
+
+/**
+ * Whether a drain's current epoch should have been reconciled by now. A holder that hangs never
+ * releases its tasks, so their warm-ups would fill their members for good. Its other tasks must warm
+ * up too, because the Java library stops a stuck process only when all its state has been copied.
+ */
+export function isHandoverOverdue({ group, transient, context }: DecisionBuilder): boolean {
+  const { settings, nowMs } = context;
+  const { intermediate } = transient;
+  return (
+    group.drainMarks.size > 0 &&
+    group.state === 'Reconciling' &&
+    drainWarmupsMaxOf(settings) > settings.numWarmupReplicas &&
+    intermediate?.assignmentEpoch === group.assignmentEpoch &&
+    nowMs - intermediate.frozenAtMs > INTERVALS.response * flooredIntervalMs(settings)
+  );
 }
 
 /** A swap is optional, so a stalled warm-up must not force it and pause a healthy task. */
@@ -167,6 +185,7 @@ function hasSameInputs(builder: DecisionBuilder, cached: CachedRefinement): bool
     cached.hasFreshSizes === hasFreshSizes(context) &&
     limits.warmupsMax === settings.numWarmupReplicas &&
     limits.drainWarmupsMax === drainWarmupsMaxOf(settings) &&
+    limits.isHandoverOverdue === isHandoverOverdue(builder) &&
     limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
     limits.waitMaxMs === waitMaxMsOf(transient, context) &&
     limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&

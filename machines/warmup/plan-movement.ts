@@ -18,7 +18,7 @@ import type {
   RefinerLimits,
   WarmupWait,
 } from '../model/refinement.ts';
-import { countTasks, hasTask, taskKey } from '../model/task-list.ts';
+import { hasTask, taskKey } from '../model/task-list.ts';
 import { INTERVALS } from '../model/timing.ts';
 import { isStateOffset } from './defer-replicas.ts';
 import {
@@ -441,7 +441,7 @@ function planHandover(
   before: WarmupWait,
 ): MovementPlan {
   const { index, reports, limits } = planner;
-  const { isAttentive, reportsOffsets, assigned } = ownerOf(planner, movement);
+  const { isAttentive, reportsOffsets } = ownerOf(planner, movement);
   if (
     !limits.rules.protectsHandovers ||
     reportsOffsets === 'no' ||
@@ -456,10 +456,7 @@ function planHandover(
   }
   const approach = updateApproach(before.approach, reports.offsetOf(own) ?? 0n, lag, limits.nowMs);
   const wait = withApproach(before, approach);
-  // A thread's warm-ups share its restoration rate. If a drain gives it six instead of two, each
-  // takes three times as long for its last records.
-  const slowdown = Math.max(1, countTasks(assigned.warmup) / limits.warmupsMax);
-  const expiresAtMs = handoverDeadlineMs(approach.sinceMs, limits, slowdown);
+  const expiresAtMs = handoverDeadlineMs(approach.sinceMs, limits);
   if (
     (isAttentive && isNearEnd(lag, approach, limits) && reports.isOpen(own)) ||
     expiresAtMs <= limits.nowMs
@@ -472,12 +469,8 @@ function planHandover(
 }
 
 /** The target owner hears of a handover within one heartbeat interval, and gets another to finish. */
-function handoverDeadlineMs(
-  sinceMs: number,
-  { flooredIntervalMs }: RefinerLimits,
-  slowdown = 1,
-): number {
-  return sinceMs + slowdown * INTERVALS.response * flooredIntervalMs;
+function handoverDeadlineMs(sinceMs: number, { flooredIntervalMs }: RefinerLimits): number {
+  return sinceMs + INTERVALS.response * flooredIntervalMs;
 }
 
 /**

@@ -5,17 +5,22 @@ import { refineToText } from '../../support/warmup/refiner.ts';
 
 const FAR_BEHIND = 19_000;
 
-/** Returns a group in which B has joined, and is to get half of the 12 tasks of A. */
-function scalingOut(drainWarmupsMax = 20): DrainFixture {
+const SIX_THREADS = ['B1', 'B2', 'B3', 'B4', 'B5', 'B6'];
+
+/** Returns a group in which a process has joined, and is to get most of the 12 tasks of A. */
+function scalingOut(drainWarmupsMax = 20, threads = SIX_THREADS): DrainFixture {
   const settings = { numWarmupReplicas: 2, drainWarmupsMax };
   const fixture = new DrainFixture({ topology: 'T', in: 12, settings }).start('A');
-  fixture.join('B');
+  for (const name of threads) fixture.join(name, { processId: 'pB' });
   return fixture;
 }
 
+function warmupsOf({ group }: DrainFixture, name: string): number {
+  return countTasks(group.members.get(name)?.assigned.warmup ?? []);
+}
+
 function warmupCount(fixture: DrainFixture): number {
-  const { members } = fixture.runWithLag(FAR_BEHIND, 'A', 'B').group;
-  return countTasks(members.get('B')?.assigned.warmup ?? []);
+  return fixture.runWithLag(FAR_BEHIND, ...fixture.group.members.keys()).group.holders.warmup.size;
 }
 
 describe('the warm-up slots of a drain', () => {
@@ -29,9 +34,50 @@ describe('the warm-up slots of a drain', () => {
       expect(warmupCount(fixture)).to.equal(2);
       fixture.drain('pA');
       expect(warmupCount(fixture)).to.equal(expected);
-      expect(fixture.run('A', 'B').progress('pA').state).to.equal('safe');
+      expect(fixture.run('A', ...SIX_THREADS).progress('pA').state).to.equal('safe');
     });
   }
+
+  for (const threads of [['B1'], ['B1', 'B2', 'B3']]) {
+    it(`give each of ${threads.length} threads two warm-ups at a time until the drain ends`, () => {
+      const fixture = scalingOut(20, threads);
+      fixture.drain('pA');
+      expect(warmupCount(fixture)).to.equal(2 * threads.length);
+      const counts: number[] = [];
+      fixture.coordinator.onDecision = () =>
+        counts.push(...threads.map((name) => warmupsOf(fixture, name)));
+      expect(fixture.run('A', ...threads).progress('pA').state).to.equal('safe');
+      expect(Math.max(...counts)).to.equal(2);
+    });
+  }
+
+  it('revoke no warm-up of a thread that has more, as after an upgrade', () => {
+    const fixture = scalingOut(20, ['B1']);
+    const { coordinator } = fixture;
+    const defaults = coordinator.settings;
+    coordinator.settings = { ...defaults, numWarmupReplicas: 5 };
+    fixture.drain('pA');
+    expect(warmupCount(fixture)).to.equal(5);
+    coordinator.settings = defaults;
+    coordinator.failOver();
+    expect(warmupCount(fixture)).to.equal(5);
+  });
+
+  it('go to the other tasks of a holder that hangs, two at a time', () => {
+    const fixture = scalingOut(20, ['B1']);
+    fixture.drain('pA');
+    expect(warmupCount(fixture)).to.equal(2);
+    const counts = new Set<number>();
+    for (let second = 0; second < 100 && !counts.has(12); second++) {
+      fixture.deliver(fixture.coordinator.advance(1_000));
+      fixture.heartbeat('A');
+      fixture.heartbeat('B1', 'told', { with: fixture.member('B1').offsetReport(0) });
+      if (second < 10) expect(warmupsOf(fixture, 'B1'), `after ${second} s`).to.equal(2);
+      counts.add(warmupsOf(fixture, 'B1'));
+    }
+    expect([...counts]).to.deep.equal([2, 4, 6, 8, 10, 12]);
+    expect(fixture.run('A', 'B1').progress('pA').state).to.equal('safe');
+  });
 
   it('follow a number that is set and deleted during the drain', () => {
     const fixture = scalingOut();
@@ -51,9 +97,9 @@ describe('the warm-up slots of a drain', () => {
     fixture.drain('pA');
     expect(warmupCount(fixture)).to.equal(12);
     fixture.undrain('pA');
-    expect(warmupCount(fixture)).to.equal(6);
+    expect(warmupCount(fixture)).to.equal(10);
     fixture.coordinator.failOver();
-    expect(warmupCount(fixture)).to.equal(6);
+    expect(warmupCount(fixture)).to.equal(10);
   });
 
   it('stay with the tasks that a standby has taken over, and go to no other move', () => {

@@ -21,8 +21,9 @@ export const TICK_MS = 250;
 export const ACCEPTABLE_LAG = 10_000;
 /** A copy that was caught up when it was last reported can have fallen this far behind. */
 export const STALE_LAG = 2 * ACCEPTABLE_LAG;
-/** A thread restores 5,000 records per second, shared among its tasks. */
-const RESTORED_PER_TICK = 1250;
+/** The tasks of a thread share this rate. */
+export const RESTORED_PER_SECOND = 5_000;
+const RESTORED_PER_TICK = (RESTORED_PER_SECOND * TICK_MS) / 1000;
 const OPEN_MS = 750;
 
 /** The model identifies a task of this subtopology by its partition. */
