@@ -10,7 +10,7 @@ import {
   sharedProcessText,
 } from '../membership/shared-process.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
-import type { DrainDecision, DrainRefusal, DrainRequest } from '../model/drain.ts';
+import type { DrainDecision, DrainMark, DrainRefusal, DrainRequest } from '../model/drain.ts';
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
@@ -28,6 +28,10 @@ import { type SilenceOf, selectProcesses } from './select-processes.ts';
  * Marks the members of the selected processes. A process that is already marked or has shut down is
  * left as it is, so a repeated request writes nothing. In particular, it does not mark the members
  * that have joined since, which may belong to a restarted process (`drain-succession.ts`).
+ *
+ * A stopping process is marked even if it is refused as the last one, so that no other drain waits for
+ * it. Suppose that two pods each run the applications X and Y, and are stopped together. If the first
+ * pod were the last process of X, and the second that of Y, each would receive the other's tasks.
  */
 export function decideDrain(
   entry: GroupEntry | undefined,
@@ -37,27 +41,43 @@ export function decideDrain(
 ): GroupDecision<DrainDecision> {
   return decideForProcesses(entry, request, context, silenceMs, (builder, processIds) => {
     const { group } = builder;
-    const { groupId } = group;
     const marked = markedProcesses(group);
-    const running = processIds.filter(
-      (id) => !membersOfProcess(group, id).every(hasTemporarilyLeft),
-    );
-    const added = running.filter((id) => !marked.has(id));
+    const membersOf = (processId: string) => membersOfProcess(group, processId);
+    const isAccepted = ({ memberId }: Member): boolean => {
+      const mark = group.drainMarks.get(memberId);
+      return mark !== undefined && !mark.isRefused;
+    };
+    const running = processIds.filter((id) => !membersOf(id).every(hasTemporarilyLeft));
+    const added = running.filter((id) => !membersOf(id).some(isAccepted));
     const refusal =
       (added.length > 0 ? findRefusal(builder) : undefined) ??
-      refuseIfShared(
-        builder,
-        added.map((id) => membersOfProcess(group, id)),
-      ) ??
+      refuseIfShared(builder, added.map(membersOf)) ??
       (running.length > 0 ? refuseIfLast(builder, new Set([...marked, ...added])) : undefined);
-    if (refusal !== undefined || added.length === 0) return refusal;
-    const value = { expiresAtMs: context.nowMs + context.coordinator.drainExpiryMs };
-    const memberIds = added.flatMap((id) => membersOfProcess(group, id)).map((m) => m.memberId);
-    for (const memberId of memberIds.sort(byCodeUnits))
-      builder.write({ type: 'drainMark', groupId, memberId, value });
-    reassign(builder, `A drain of ${processesText(added)} was requested`);
-    return undefined;
+    const { nowMs, coordinator, settings } = context;
+    if (refusal === undefined) {
+      markProcesses(builder, added, { expiresAtMs: nowMs + coordinator.drainExpiryMs });
+    } else if (refusal.reason === 'lastProcess' && request.isStopping) {
+      // The caller may keep the process running, so its mark expires soon.
+      const expiresAtMs = nowMs + Math.min(settings.sessionTimeoutMs, coordinator.drainExpiryMs);
+      const unmarked = added.filter((id) => !marked.has(id));
+      markProcesses(builder, unmarked, { expiresAtMs, isRefused: true });
+    }
+    return refusal;
   });
+}
+
+function markProcesses(
+  builder: DecisionBuilder,
+  processIds: readonly string[],
+  value: DrainMark,
+): void {
+  if (processIds.length === 0) return;
+  const { group } = builder;
+  const memberIds = processIds.flatMap((id) => membersOfProcess(group, id)).map((m) => m.memberId);
+  for (const memberId of memberIds.sort(byCodeUnits))
+    builder.write({ type: 'drainMark', groupId: group.groupId, memberId, value });
+  const result = value.isRefused ? ', but no other process can take the tasks' : '';
+  reassign(builder, `A drain of ${processesText(processIds)} was requested${result}`);
 }
 
 /** Removes the marks of the selected processes. A process without a mark is left as it is. */
@@ -87,7 +107,7 @@ export function unknownGroup(groupId: string): DrainRefusal {
   return { kind: 'refused', reason: 'unknownGroup', message };
 }
 
-/** Resolves the selectors and responds with their processes, unless `change` refuses before writing. */
+/** Resolves the selectors and responds with their processes, unless `change` refuses. */
 function decideForProcesses(
   entry: GroupEntry | undefined,
   { groupId, selectors, checksProtection }: DrainRequest,

@@ -25,7 +25,9 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 
-type Departure = DrainDeparture & Pick<Member, 'memberId'> & Pick<DrainMark, 'expiresAtMs'>;
+/** The part of a mark that passes from one thread to another. */
+type Terms = Pick<DrainMark, 'expiresAtMs' | 'isRefused'>;
+type Departure = DrainDeparture & Pick<Member, 'memberId'> & Terms;
 
 const unmarkedCache = new WeakMap<
   Group['drainMarks'],
@@ -39,7 +41,7 @@ export function vouchForThreads(builder: DecisionBuilder, member: Member): void 
   const threads = unmarkedThreads(builder.group, member);
   // If its next run has joined, this request was delayed.
   if (threads.some(({ clientId }) => clientId === member.clientId)) return;
-  markThreads(builder, threads, { expiresAtMs: mark.expiresAtMs });
+  markThreads(builder, threads, termsOf(mark));
 }
 
 /**
@@ -49,7 +51,7 @@ export function vouchForThreads(builder: DecisionBuilder, member: Member): void 
 export function recordDeparture(
   builder: DecisionBuilder,
   { memberId, processId, clientId, assigned, pendingRevocation }: Member,
-  { expiresAtMs }: DrainMark,
+  mark: DrainMark,
   hasLeft: boolean,
 ): void {
   if (!STREAM_THREAD.test(clientId)) return;
@@ -57,7 +59,7 @@ export function recordDeparture(
   // A thread fails on a record, whereas a drained process stops when it has no active task.
   const mayHaveFailed = hasLeft && assigned.active.length + pendingRevocation.active.length > 0;
   const departure = { processId, clientId, atMs: context.nowMs, mayHaveFailed };
-  const value = { expiresAtMs, departure };
+  const value = { ...termsOf(mark), departure };
   builder.write({ type: 'drainMark', groupId: group.groupId, memberId, value });
   if (!markedProcesses(group).has(processId)) inheritMark(builder, departure);
 }
@@ -118,11 +120,14 @@ function inheritMark(builder: DecisionBuilder, instance: ThreadIdentity): void {
       (isFirstThread(thread) && !isReplacementDue),
   );
   forgetDepartures(builder, ({ processId }) => processId === instance.processId);
-  const { expiresAtMs } = first;
   if (isSameThread || (!hasRestarted && threads.some(isFirstThread)))
-    markThreads(builder, threads, { expiresAtMs });
+    markThreads(builder, threads, termsOf(first));
   else if (!hasRestarted)
-    markThreads(builder, threads, { expiresAtMs, inheritedAtMs: context.nowMs });
+    markThreads(builder, threads, { ...termsOf(first), inheritedAtMs: context.nowMs });
+}
+
+function termsOf({ expiresAtMs, isRefused }: Terms): Terms {
+  return isRefused ? { expiresAtMs, isRefused } : { expiresAtMs };
 }
 
 function markThreads(builder: DecisionBuilder, threads: readonly Member[], value: DrainMark): void {
@@ -150,7 +155,7 @@ function unmarkedThreads(group: Group, member: Member): readonly Member[] {
 
 function departuresOf({ drainDepartures }: Group): readonly Departure[] {
   return [...drainDepartures]
-    .map(([memberId, { expiresAtMs, departure }]) => ({ ...departure, memberId, expiresAtMs }))
+    .map(([memberId, mark]) => ({ ...mark.departure, ...termsOf(mark), memberId }))
     .sort((a, b) => byCodeUnits(a.memberId, b.memberId));
 }
 

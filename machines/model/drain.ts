@@ -10,6 +10,8 @@ export type DrainMark = {
   readonly expiresAtMs: number;
   /** Wall-clock time at which the member got the mark by its thread number alone, if it did. */
   readonly inheritedAtMs?: number;
+  /** Whether the drain was refused for lack of a receiver. The mark then lasts for one session. */
+  readonly isRefused?: true;
   /** Set once the member has gone. The mark then has no effect until another thread inherits it. */
   readonly departure?: DrainDeparture;
 };
@@ -41,9 +43,11 @@ export type DrainRequest = {
   readonly activeOnly?: boolean | undefined;
   /** Whether the result is to include `isProtected`, which takes a measurement of changelogs. */
   readonly checksProtection?: boolean;
+  /** Whether the process itself asks, and will stop whatever the result. */
+  readonly isStopping?: boolean;
 };
 
-/** A request that was refused and changed nothing. */
+/** A request that was refused. It changed nothing, unless a stopping process was the last. */
 export type DrainRefusal = {
   readonly kind: 'refused';
   /**

@@ -9,7 +9,7 @@ import { listTasks } from './entry-text.ts';
 
 /**
  * Returns the event for a member that has been removed or has temporarily left, if it was draining
- * and had active tasks.
+ * and had active tasks. A drain that was refused has not begun.
  *
  * @param group The group before the member's departure.
  * @param predicate A phrase such as "left the group".
@@ -21,8 +21,9 @@ export function unfinishedDrainEvents(
   predicate: string,
 ): EventOf<'drainUnfinished'>[] {
   const { memberId, assigned, pendingRevocation } = member;
+  const mark = group?.drainMarks.get(memberId);
   // A static member is reported when it leaves, and not again when it is removed or replaced.
-  if (!group?.drainMarks.has(memberId) || hasTemporarilyLeft(member)) return [];
+  if (mark === undefined || mark.isRefused || hasTemporarilyLeft(member)) return [];
   const active = unionTasks(assigned.active, pendingRevocation.active);
   const tasks = taskKeys(active, Number.POSITIVE_INFINITY);
   if (tasks.length === 0) return [];

@@ -225,10 +225,11 @@ describe('the drain mark record', () => {
     expect(decodeRecord(key, null)).to.deep.equal({ ...MARK, value: null });
   });
 
-  it('stores what concerns a replaced thread in tagged fields, which earlier releases skip', () => {
+  it('stores what concerns a replaced thread or a refusal in tagged fields, which earlier releases skip', () => {
     const departure = { processId: 'p', clientId: 'c', atMs: 2, mayHaveFailed: true };
     for (const [fields, hex] of [
       [{ inheritedAtMs: 2 }, '0100080000000000000002'],
+      [{ isRefused: true }, '01020101'],
       [{ departure }, '01010f010270026300000000000000020100'],
     ] as const) {
       const record = { ...MARK, value: { ...MARK.value, ...fields } };

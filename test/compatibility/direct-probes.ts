@@ -28,7 +28,7 @@ const LIBRARY_TAGS = Buffer.from('01904e0101', 'hex');
 /** From release 0.4.0 on, field 9998, 9997 or 9999 can precede that one. */
 const HOLDING_TAGS = Buffer.from('028e4e0101904e0101', 'hex');
 const THROUGH_GATEWAY_TAGS = Buffer.from('028d4e0101904e0101', 'hex');
-const DRAIN_TAGS = Buffer.from('028f4e0101904e0101', 'hex');
+export const DRAIN_TAGS = Buffer.from('028f4e0101904e0101', 'hex');
 /** Field 9999 of a response. The libraries up to 0.7.0 read only its first byte, so both mean the same to them. */
 const DRAINING = '018f4e0100';
 const DRAINING_AND_PROTECTED = '018f4e020001';
@@ -188,7 +188,7 @@ function directKeys(body: unknown): Set<string> {
 }
 
 /** Sends a heartbeat that ends with `tags`. Returns its response, and both frames in hexadecimal. */
-async function exchange(client: WireClient, fields: Heartbeat, tags: Buffer) {
+export async function exchange(client: WireClient, fields: Heartbeat, tags: Buffer) {
   const body = { groupId: 'g', memberId: 'm', ...fields };
   const untagged = encodeRequestFrame(HEARTBEAT, 1, HEADER, body);
   const { request, frame } = await sendTagged(client, untagged, tags);

@@ -52,7 +52,13 @@ export class DrainRequests {
     );
     const selectors = [{ kind: 'processId', value: processId }] as const;
     const result = coordinator()
-      .drains.start({ groupId, selectors, activeOnly: true, checksProtection: true })
+      .drains.start({
+        groupId,
+        selectors,
+        activeOnly: true,
+        checksProtection: true,
+        isStopping: true,
+      })
       .then(toResult);
     this.#results.set(key, result);
     void Promise.allSettled([result, interval]).then(() => this.#results.delete(key));

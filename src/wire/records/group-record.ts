@@ -257,11 +257,17 @@ export function decodeRecord(
   }
 }
 
-function encodeDrainMark({ expiresAtMs, inheritedAtMs = -1, departure }: DrainMark): Buffer {
+function encodeDrainMark({
+  expiresAtMs,
+  inheritedAtMs = -1,
+  isRefused,
+  departure,
+}: DrainMark): Buffer {
   return encodeRecordValue('HeadgateDrainMark', VALUE_VERSION, {
     expireTimestamp: BigInt(expiresAtMs),
     inheritTimestamp: BigInt(inheritedAtMs),
     departure: departure === undefined ? null : { ...departure, timestamp: BigInt(departure.atMs) },
+    isRefused,
   });
 }
 
@@ -270,6 +276,7 @@ function decodeDrainMark(reader: Reader): DrainMark {
   const mark = {
     expiresAtMs: Number(value.expireTimestamp),
     ...(value.inheritTimestamp >= 0n && { inheritedAtMs: Number(value.inheritTimestamp) }),
+    ...(value.isRefused && { isRefused: true as const }),
   };
   if (value.departure === null) return mark;
   const { timestamp, ...departure } = value.departure;

@@ -28,5 +28,6 @@ export const drainMarkValue = message(
       .nullable()
       .default(null)
       .tagged(1),
+    isRefused: bool.tagged(2),
   },
 );

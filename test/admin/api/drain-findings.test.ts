@@ -48,6 +48,31 @@ describe('the diagnosis of a drain', () => {
     ]);
   });
 
+  it('calls no refused drain forgotten or unfinished', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
+    const stop = async (value: string) => {
+      const selectors = [{ kind: 'clientId', value }] as const;
+      const outcome = group.harness.router.drains.start({
+        groupId: 'g',
+        selectors,
+        isStopping: true,
+      });
+      await group.harness.clock.settle();
+      expect(await outcome).to.include({ reason: 'lastProcess' });
+    };
+    await group.join(1);
+    await group.run(1, { lag: 0 });
+    await stop('orders-1');
+    await group.join(2);
+    await group.run(30, { lag: 0 });
+    expect(findingsOf(group)).to.deep.equal(['[info] drained: orders-1 is safe to stop']);
+    await stop('orders-2');
+    await group.stop(2);
+    expect(
+      JSON.stringify(group.harness.journal, (_, value) => (typeof value === 'bigint' ? 0 : value)),
+    ).not.to.contain('drainUnfinished');
+  });
+
   it('names a hung holder instead of the warm-ups, and advises killing it', async () => {
     const group = await draining({ drainWarmupsMax: 20 }, { rebalanceTimeoutMs: 300_000 });
     await group.run(5, { lag: LAG });

@@ -105,6 +105,7 @@ describe('a drain that is requested in heartbeats', () => {
     expect(threads[1].client.drainResult)
       .to.have.property('message')
       .that.contains('no other process');
+    expect(threads[0].client.drainResult?.state).to.equal('refused');
     threads[1].leave();
     await world.time.advance(SETTLE_MS);
     expect(threads[0].client.drainResult?.state).to.equal('refused');

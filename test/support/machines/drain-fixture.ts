@@ -63,6 +63,11 @@ export class DrainFixture extends GroupFixture {
     return this.#request(decideDrain, processIds);
   }
 
+  /** Asks for a drain as the process's own heartbeats do. */
+  stop(processId: string): RequestOutcome {
+    return this.#request(decideDrain, [processId], true);
+  }
+
   undrain(...processIds: readonly string[]): RequestOutcome {
     return this.#request(decideUndrain, processIds);
   }
@@ -80,10 +85,14 @@ export class DrainFixture extends GroupFixture {
     return writeTasks(this.group.members.get(name)?.assigned.active ?? []);
   }
 
-  #request(decide: typeof decideDrain, processIds: readonly string[]): RequestOutcome {
+  #request(
+    decide: typeof decideDrain,
+    processIds: readonly string[],
+    isStopping = false,
+  ): RequestOutcome {
     const { coordinator } = this;
     const selectors = processIds.map((value) => ({ kind: 'processId', value }) as const);
-    const request = { groupId: GROUP_ID, selectors };
+    const request = { groupId: GROUP_ID, selectors, isStopping };
     const decision = decide(coordinator.existingEntry, request, coordinator.context());
     const { reply, records } = decision;
     const because = decision.because.map(textOf);

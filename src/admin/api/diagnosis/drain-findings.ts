@@ -7,7 +7,7 @@ import { drainView } from '../views/drains.ts';
 import { withFailingReceivers } from './failing-instance.ts';
 import { type Context, type Draft, duration, LISTED_MAX, who } from './finding.ts';
 import { THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
-import { stallText } from './warmup-finding.ts';
+import { isStalled, stallText } from './warmup-finding.ts';
 
 /** A drained process that still runs this long after its drain began was probably forgotten. */
 const FORGOTTEN_AFTER_MS = 30 * 60_000;
@@ -52,7 +52,10 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
   if (state === 'safe') {
     const remainingMs = Math.max(0, (progress.expiresAtMs ?? 0) - context.nowMs);
     const ageMs = context.drainExpiryMs - remainingMs;
-    if (ageMs < FORGOTTEN_AFTER_MS) return { ...base, kind: 'drained', severity: 'info' };
+    // The mark of a refused drain expires soon, so its age cannot be derived, and does not matter.
+    const isRefused = progress.memberIds.some((id) => group.drainMarks.get(id)?.isRefused);
+    if (isRefused || ageMs < FORGOTTEN_AFTER_MS)
+      return { ...base, kind: 'drained', severity: 'info' };
     return {
       ...base,
       kind: 'drainForgotten',
@@ -72,9 +75,13 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
   const stall = stallText(restoring, context);
   const [first] = waitingFor;
   const text = first === undefined ? base.text : `${base.text}; ${first.task} is ${first.reason}`;
-  // No task moves while a revocation is unconfirmed, so even a finished warm-up would seem stalled.
-  const overdue = base.members.filter(({ memberId }) => isRevocationOverdue(memberId, context));
-  if (stall !== undefined && overdue.length > 0) {
+  // No task moves while a revocation is unconfirmed, whatever the warm-ups do.
+  const overdue = base.members.filter(
+    ({ memberId }) => revocationMs(memberId, context) >= THREAD_OVERDUE_MS,
+  );
+  const isLong = ({ memberId }: { readonly memberId: string }) =>
+    isStalled(revocationMs(memberId, context), memberId, context);
+  if (overdue.some((member) => stall !== undefined || isLong(member))) {
     return {
       ...base,
       kind: 'drainStalled',
@@ -98,9 +105,8 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
   return { ...base, kind: 'drain', severity: 'info', text };
 }
 
-function isRevocationOverdue(memberId: string, { group, transient, nowMs }: Context): boolean {
+/** Returns how long a member has left a revocation unconfirmed, or 0 if it has none. */
+function revocationMs(memberId: string, { group, transient, nowMs }: Context): number {
   const sinceMs = transient.members.get(memberId)?.unacknowledgedSinceMs ?? nowMs;
-  return (
-    group.members.get(memberId)?.state === 'unrevokedTasks' && nowMs - sinceMs >= THREAD_OVERDUE_MS
-  );
+  return group.members.get(memberId)?.state === 'unrevokedTasks' ? nowMs - sinceMs : 0;
 }
