@@ -22,9 +22,6 @@ import org.apache.kafka.common.utils.Timer;
 
 /** Routes the group requests of a main consumer, times its heartbeats and checks its identity. */
 final class ConsumerRouter extends Router {
-  /** This covers the time after which a thread counts as stuck by default. */
-  private static final long KEPT_COORDINATOR_MS = 45_000;
-
   /** Kafka's enum lacks this key before release 4.4. */
   private static final int TOPOLOGY_DESCRIPTION_UPDATE_KEY = 93;
 
@@ -46,11 +43,6 @@ final class ConsumerRouter extends Router {
   private int heartbeatsInFlight;
   private boolean isChecking;
   private long checkedAtMs;
-
-  /** The consumer's own copy of the node that the router has named, or null before its lookup. */
-  private Node knownCoordinator;
-
-  private long keepsCoordinatorUntilMs = Long.MAX_VALUE;
 
   ConsumerRouter(
       KafkaClient client,
@@ -105,7 +97,6 @@ final class ConsumerRouter extends Router {
   @Override
   long runTimers(long nowMs) {
     forgetBrokerAsCoordinator(nowMs);
-    keepCoordinatorDuringDrain(nowMs);
     monitor.poll();
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));
@@ -164,25 +155,6 @@ final class ConsumerRouter extends Router {
   private void forgetBrokerAsCoordinator(long nowMs) {
     if (coordinatorManager.coordinator().filter(node -> !isGroupCoordinator(node)).isPresent()) {
       coordinatorManager.markCoordinatorUnknown("Headgate coordinates this group", nowMs);
-    }
-  }
-
-  /**
-   * The consumer forgets its coordinator when a commit times out, and starts a lookup only once it
-   * reaches a broker. Its heartbeats stop meanwhile, so that its tasks move after a session
-   * timeout. A drain needs those heartbeats, or it would wait for its whole timeout without any
-   * answer. The coordinator is restored only for a while, because Headgate may never report the
-   * tasks as protected, and then only the silence moves them.
-   */
-  private void keepCoordinatorDuringDrain(long nowMs) {
-    Node current = coordinatorManager.coordinator().orElse(null);
-    // Each successful lookup creates a new object.
-    if (current != null && current != knownCoordinator) {
-      knownCoordinator = current;
-      keepsCoordinatorUntilMs = Long.MAX_VALUE;
-    } else if (current == null && nowMs < keepsCoordinatorUntilMs && Drain.isWaitingFor(member)) {
-      keepsCoordinatorUntilMs = Math.min(keepsCoordinatorUntilMs, nowMs + KEPT_COORDINATOR_MS);
-      KafkaInternals.setCoordinator(coordinatorManager, knownCoordinator);
     }
   }
 

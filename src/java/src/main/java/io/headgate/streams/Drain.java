@@ -45,6 +45,9 @@ final class Drain {
   /** Reading the stacks of all threads briefly stops the JVM, so it is done less often. */
   private static final long EXIT_CHECK_MS = 1_000;
 
+  /** A stuck thread waits this long for a silent Headgate to say that its tasks are protected. */
+  private static final long SILENCE_MAX_MS = 15_000;
+
   /** The open stream threads and the waiting calls of all applications in this JVM. */
   private static final Set<Member> MEMBERS = ConcurrentHashMap.newKeySet();
 
@@ -161,7 +164,7 @@ final class Drain {
       while (cancellation == null) {
         List<Member> members =
             MEMBERS.stream()
-                .filter(member -> covers(member) && member.state().isInGroup())
+                .filter(member -> covers(member) && member.canDrain())
                 .collect(Collectors.toList());
         if (members.isEmpty()) {
           return "No stream thread in this JVM is a member of that group in direct mode.";
@@ -170,9 +173,9 @@ final class Drain {
         if (members.stream().allMatch(member -> answers.get(member) == Answer.SAFE)) {
           return null;
         }
-        Member stuck = findStuckMember(members);
+        String stuck = describeStuckMember(members);
         if (stuck != null) {
-          return describeStuck(stuck);
+          return stuck;
         }
         if (since(startNanos).toMillis() >= exitCheckDueMs) {
           Thread exiting = findExitingThread();
@@ -198,16 +201,31 @@ final class Drain {
   }
 
   /**
-   * Returns a stuck thread that should end the drain, or null. While state is still being copied,
-   * ending would gain little, and the thread may only be in a long punctuation.
+   * Returns why a stuck thread ends the drain, or null if none does. While state is still being
+   * copied, ending would gain little, and the thread may only be in a long punctuation.
+   *
+   * <p>A thread that reaches no broker cannot find that out. Its consumer sends few heartbeats or
+   * none, because Kafka's network client first waits for metadata or for a lookup of the
+   * coordinator. Silence therefore ends the drain of a stuck thread too.
    */
-  private Member findStuckMember(List<Member> members) {
-    Member stuck =
+  private String describeStuckMember(List<Member> members) {
+    List<Member> stuck =
         members.stream()
-            .filter(member -> answers.get(member) != Answer.SAFE && member.activity.isStuck())
-            .findAny()
-            .orElse(null);
-    return members.stream().allMatch(this::areTasksProtected) ? stuck : null;
+            .filter(member -> answers.get(member) != Answer.SAFE && member.isStuck())
+            .collect(Collectors.toList());
+    for (Member member : stuck) {
+      if (members.stream().allMatch(this::areTasksProtected)) {
+        return describeStuck(member)
+            + " It may hang, or reach no broker. Each remaining task is stateless, small or has a"
+            + " caught-up replica, and moves once this process has stopped.";
+      }
+      if (member.silenceMs() >= SILENCE_MAX_MS) {
+        return describeStuck(member)
+            + " Headgate has not accepted its heartbeats either, so it may reach no broker. Its"
+            + " tasks move once this process has stopped, and may have to be restored first.";
+      }
+    }
+    return null;
   }
 
   /** An answer no longer counts once Headgate is silent, because a replica may have been lost. */
@@ -220,15 +238,16 @@ final class Drain {
         + member.threadName()
         + " has neither polled nor committed for "
         + member.activity.inactiveMs()
-        + " ms, so it cannot release its tasks. It may hang, or reach no broker. Each remaining task"
-        + " is stateless, small or has a caught-up replica, and moves once this process has stopped.";
+        + " ms, so it cannot release its tasks.";
   }
 
   /** A longer timeout would not help while Headgate is silent, because no task can move then. */
   private String describeTimeout(List<Member> members) {
-    if (!wasAnswered || members.stream().anyMatch(member -> member.silenceMs() >= 0)) {
+    if (!wasAnswered
+        || members.stream()
+            .anyMatch(member -> member.silenceMs() >= 0 || !member.state().isInGroup())) {
       return "The timeout has passed, and Headgate was not answering. Check that it is running and"
-          + " reachable, and that it reaches the brokers.";
+          + " reachable, and that it and this process reach the brokers.";
     }
     return "The timeout has passed, although Headgate was answering. \"headgate groups why "
         + applicationId

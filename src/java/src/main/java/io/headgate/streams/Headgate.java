@@ -85,7 +85,9 @@ public final class Headgate {
    *
    * <p>A stream thread is stuck if it has neither polled nor committed for 40 s, or for its commit
    * interval plus 10 s if that is longer, and has begun no record for 10 s. It ends the wait once
-   * Headgate reports that each remaining task is stateless, small or has a caught-up replica.
+   * Headgate reports that each remaining task is stateless, small or has a caught-up replica, or
+   * once Headgate has been silent to it for 15 s. A thread that waits for Headgate in a commit is
+   * not stuck.
    *
    * <p>If SIGTERM has started a drain of the application, this call returns the result of that
    * drain.

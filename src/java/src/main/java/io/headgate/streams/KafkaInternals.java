@@ -21,7 +21,6 @@ import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.common.KafkaException;
-import org.apache.kafka.common.Node;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.utils.Timer;
@@ -92,10 +91,6 @@ final class KafkaInternals {
     return (CoordinatorRequestManager) manager.orElseThrow(DirectConfig::classicProtocol);
   }
 
-  static void setCoordinator(CoordinatorRequestManager manager, Node coordinator) {
-    write(manager, field(CoordinatorRequestManager.class, "coordinator"), coordinator);
-  }
-
   /**
    * Returns an action that makes the next commit of an at-least-once stream thread due. The field
    * is not volatile, and the thread can overwrite it, so the caller must repeat the action.
@@ -121,12 +116,12 @@ final class KafkaInternals {
    */
   static void checkDrainFields() {
     field(StreamThread.class, "commitTimeMs");
-    field(CoordinatorRequestManager.class, "coordinator");
   }
 
   /**
    * Returns the offset of the record that each running task of a stream thread began last. Any
-   * thread may call this method, but can get slightly outdated offsets.
+   * thread may call this method, but can get slightly outdated offsets. It waits for the state
+   * updater's lock, which a listener or a store can hold indefinitely.
    */
   static Map<TaskId, Long> currentOffsets(Thread streamThread) {
     Map<TaskId, Long> offsets = new HashMap<>();

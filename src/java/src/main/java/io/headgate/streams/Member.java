@@ -81,6 +81,9 @@ final class Member {
   private boolean hasJoined;
   private boolean isDenied;
 
+  /** Whether the member has dropped its tasks at the deadline, and has not joined again yet. */
+  private boolean isRejoining;
+
   private boolean isTransactionWaiting;
   private long silentFromMs = NEVER;
 
@@ -180,6 +183,25 @@ final class Member {
     return silentFromMs == NEVER ? -1 : monotonicMs.getAsLong() - silentFromMs;
   }
 
+  /** Whether the member is in its group, or will join again as soon as Headgate is back. */
+  synchronized boolean canDrain() {
+    return state().isInGroup() || isRejoining && state != State.CLOSED;
+  }
+
+  /**
+   * Whether the thread is stuck. A wait for Headgate ends at the deadline, so it does not count.
+   */
+  boolean isStuck() {
+    if (waitsForHeadgate()) {
+      activity.record();
+    }
+    return activity.isStuck();
+  }
+
+  private synchronized boolean waitsForHeadgate() {
+    return state() == State.HELD || isTransactionWaiting;
+  }
+
   /** Notes whether a request of the open transaction waits for Headgate, including its retries. */
   synchronized void setTransactionWaiting(boolean isWaiting) {
     isTransactionWaiting = isWaiting && state().isInGroup();
@@ -234,11 +256,11 @@ final class Member {
   }
 
   private void accepted(StreamsGroupHeartbeatResponseData response) {
-    if (state == State.HELD) {
-      // The thread may have waited for Headgate in a commit, which is no sign that it is stuck.
+    if (waitsForHeadgate()) {
       activity.record();
     }
     hasJoined = true;
+    isRejoining = false;
     memberEpoch = response.memberEpoch();
     silentFromMs = monotonicMs.getAsLong() + response.heartbeatIntervalMs() + GRACE_MS;
     Identity lent = Identity.read(response.unknownTaggedFields());
@@ -269,6 +291,7 @@ final class Member {
     state = next;
     enteredAtMs = monotonicMs.getAsLong();
     changes++;
+    isRejoining |= next == State.FENCED;
     isTransactionWaiting &= next.isInGroup();
     updateDeadline();
   }

@@ -62,7 +62,8 @@ final class OutageMonitor {
       isLost = true;
       losses.record();
       LOG.warn(
-          "[{}] Headgate at {} does not accept heartbeats. Retrying. {}",
+          "[{}] Headgate at {} does not accept heartbeats, or they are not being sent because no"
+              + " broker is reachable. Retrying. {}",
           member.threadName(),
           servers,
           consequence());
@@ -120,7 +121,7 @@ final class OutageMonitor {
       return "This thread cannot join its group until then. " + advice;
     }
     return isIndependent()
-        ? "This thread keeps processing its tasks, but no task can move."
+        ? "No task can move until then. This thread keeps processing if it reaches the brokers."
         : "This thread cannot commit until then.";
   }
 

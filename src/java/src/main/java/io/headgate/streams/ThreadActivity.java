@@ -1,6 +1,9 @@
 package io.headgate.streams;
 
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
@@ -22,7 +25,17 @@ final class ThreadActivity {
   /** A record that takes longer looks like a hang. */
   private static final long RECORD_MAX_MS = 10_000;
 
+  /** A sample waits for a lock of Kafka, so it is not taken on the thread that drains. */
+  private static final Executor SAMPLERS =
+      Executors.newCachedThreadPool(
+          task -> {
+            Thread thread = new Thread(task, "headgate-sampler");
+            thread.setDaemon(true);
+            return thread;
+          });
+
   private final LongSupplier monotonicMs;
+  private final Executor samplers;
   private volatile long activeAtMs;
 
   /** The interval is unknown before the thread's first poll, and no thread is stuck until then. */
@@ -32,8 +45,18 @@ final class ThreadActivity {
   private Map<?, Long> sampledOffsets = Map.of();
   private long busyUntilMs = Long.MIN_VALUE;
 
+  /** The sample that has been requested and not yet compared, or null. */
+  private CompletableFuture<Map<?, Long>> sample;
+
+  private long requestedAtMs;
+
   ThreadActivity(LongSupplier monotonicMs) {
+    this(monotonicMs, SAMPLERS);
+  }
+
+  ThreadActivity(LongSupplier monotonicMs, Executor samplers) {
     this.monotonicMs = monotonicMs;
+    this.samplers = samplers;
   }
 
   /** Begins to watch a thread. The supplier gives the offset of each task's latest record. */
@@ -62,12 +85,22 @@ final class ThreadActivity {
     return commitIntervalMs <= inactiveMs - COMMIT_MARGIN_MS && inactiveMs >= STUCK_MIN_MS;
   }
 
+  /** A sample that does not arrive counts like a record that does not end. */
   private boolean beginsRecords() {
-    Map<?, Long> offsets = currentOffsets.get();
+    long nowMs = monotonicMs.getAsLong();
+    if (sample == null || sample.isDone() && nowMs - requestedAtMs >= RECORD_MAX_MS) {
+      sample = CompletableFuture.supplyAsync(currentOffsets, samplers);
+      requestedAtMs = nowMs;
+    }
+    if (!sample.isDone()) {
+      return nowMs - requestedAtMs < RECORD_MAX_MS;
+    }
+    Map<?, Long> offsets = sample.exceptionally(failure -> sampledOffsets).join();
+    sample = null;
     if (!offsets.equals(sampledOffsets)) {
       sampledOffsets = offsets;
-      busyUntilMs = monotonicMs.getAsLong() + RECORD_MAX_MS;
+      busyUntilMs = nowMs + RECORD_MAX_MS;
     }
-    return monotonicMs.getAsLong() < busyUntilMs;
+    return nowMs < busyUntilMs;
   }
 }

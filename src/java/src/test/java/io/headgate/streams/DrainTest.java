@@ -13,10 +13,11 @@ import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import org.apache.kafka.common.Node;
+import java.util.function.Supplier;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
 import org.apache.kafka.common.requests.StreamsGroupHeartbeatResponse;
@@ -182,8 +183,7 @@ final class DrainTest extends RoutedClients {
 
   @Test
   void endsForAStuckThreadOnlyOnceItsTasksAreProtected() throws Exception {
-    member.activity.start(100, Map::of);
-    advance(STUCK_MS);
+    stayInactive(STUCK_MS, Map::of);
     startCall("app");
     answer(DRAINING);
     assertWaiting();
@@ -221,10 +221,10 @@ final class DrainTest extends RoutedClients {
 
   @Test
   void forgetsThatTasksWereProtectedWhileHeadgateIsSilent() {
-    startWithProtectedTasks(0);
+    startWithProtectedTasks(STUCK_MS - SILENT_AFTER_MS - 2_000);
     advance(SILENT_AFTER_MS);
     assertWaiting();
-    advance(STUCK_MS);
+    advance(5_000);
     assertWaiting();
     answer(DRAINING);
     assertWaiting();
@@ -232,8 +232,7 @@ final class DrainTest extends RoutedClients {
 
   @Test
   void waitsUntilTheTasksOfEveryProcessAreProtected() throws Exception {
-    member.activity.start(100, Map::of);
-    advance(STUCK_MS);
+    stayInactive(STUCK_MS, Map::of);
     joinOther("app");
     startCall("app");
     answer(DRAINING, PROTECTED);
@@ -245,26 +244,70 @@ final class DrainTest extends RoutedClients {
 
   /** The consumer sends no heartbeat without a coordinator, and no lookup without a broker. */
   @Test
-  void keepsTheCoordinatorWithoutALookupOnlyForAWhileAndOnlyWhileTheCallWaits() {
-    KafkaInternals.setCoordinator(coordinatorManager, new Node(7, "direct-mode.invalid", 1));
-    advance(50);
-    var found = coordinatorManager.coordinator();
-    assertTrue(found.isPresent());
-    coordinatorManager.markCoordinatorUnknown("A commit has timed out", network.nowMs);
-    advance(50);
-    assertFalse(coordinatorManager.coordinator().isPresent());
+  void endsForAStuckThreadAfterFifteenSecondsOfSilence() throws Exception {
+    stayInactive(STUCK_MS, Map::of);
     startCall("app");
-    advance(50);
-    assertEquals(found, coordinatorManager.coordinator());
-    advance(45_000);
-    coordinatorManager.markCoordinatorUnknown("A commit has timed out", network.nowMs);
-    advance(50);
-    assertFalse(coordinatorManager.coordinator().isPresent());
+    answer(DRAINING);
+    while (member.silenceMs() < 14_000) {
+      advance(500);
+    }
+    assertWaiting();
+    advance(1_000);
+    assertFalse(result());
+  }
+
+  @Test
+  void outlastsAnOutageInWhichTheThreadWaitsForHeadgateAndThenDropsItsTasks() throws Exception {
+    accept(1, 1, null);
+    member.activity.start(100, Map::of);
+    advance(STUCK_MS / 10);
+    startCall("app");
+    while (member.state() != Member.State.FENCED) {
+      advance(3_000);
+      assertWaiting();
+    }
+    member.sending(heartbeat(-1).build().data());
+    assertWaiting();
+    accept(0, 2, null);
+    answer(SAFE);
+    assertTrue(result());
+  }
+
+  @Test
+  void endsWhenAThreadThatHasRejoinedLeaves() throws Exception {
+    accept(1, 1, null);
+    advance(SILENT_AFTER_MS + WAIT_MAX_MS);
+    assertEquals(Member.State.FENCED, member.state());
+    accept(0, 2, null);
+    startCall("app");
+    send(consumer, heartbeat(-1));
+    assertFalse(result());
+  }
+
+  @Test
+  void keepsItsTimeoutAndNoticesAStuckThreadWhileKafkaHoldsALock() throws Exception {
+    var lock = new CompletableFuture<Map<?, Long>>();
+    try {
+      stayInactive(STUCK_MS, lock::join);
+      assertTrue(timeOutAfter(() -> answer(DRAINING)).contains("The timeout has passed"));
+      startCall("app");
+      advance(10_000);
+      answer(DRAINING, PROTECTED);
+      assertFalse(result());
+    } finally {
+      lock.complete(Map.of());
+    }
+  }
+
+  /** Headgate has just accepted a heartbeat afterwards. */
+  private void stayInactive(int inactiveMs, Supplier<Map<?, Long>> currentOffsets) {
+    member.activity.start(100, currentOffsets);
+    advance(inactiveMs);
+    accept(1, 1, "first");
   }
 
   private void startWithProtectedTasks(int inactiveMs) {
-    member.activity.start(100, Map::of);
-    advance(inactiveMs);
+    stayInactive(inactiveMs, Map::of);
     startCall("app");
     answer(DRAINING, PROTECTED);
   }

@@ -8,6 +8,7 @@ import io.headgate.streams.FakeNetwork.Sent;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
 import org.apache.kafka.common.protocol.Errors;
@@ -96,8 +97,10 @@ final class HeartbeatTimingTest extends RoutedClients {
     assertEquals(Optional.empty(), coordinatorManager.coordinator());
   }
 
-  private void setCoordinator(Node node) {
-    KafkaInternals.setCoordinator(coordinatorManager, node);
+  private void setCoordinator(Node node) throws ReflectiveOperationException {
+    var field = CoordinatorRequestManager.class.getDeclaredField("coordinator");
+    field.setAccessible(true);
+    field.set(coordinatorManager, node);
   }
 
   @Test

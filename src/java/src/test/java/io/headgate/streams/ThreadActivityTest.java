@@ -1,8 +1,11 @@
 package io.headgate.streams;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -10,7 +13,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 final class ThreadActivityTest {
   private long nowMs = 1_000_000;
-  private final ThreadActivity activity = new ThreadActivity(() -> nowMs);
+  private final ThreadActivity activity = new ThreadActivity(() -> nowMs, Runnable::run);
 
   @ParameterizedTest
   @CsvSource({"100, 40000", "30000, 40000", "120000, 130000"})
@@ -32,6 +35,20 @@ final class ThreadActivityTest {
       assertFalse(activity.isStuck());
     }
     assertTrue(activity.isStuck());
+  }
+
+  @Test
+  void waitsTenSecondsForASampleAndRequestsNoOtherMeanwhile() {
+    List<Runnable> requested = new ArrayList<>();
+    ThreadActivity blocked = new ThreadActivity(() -> nowMs, requested::add);
+    blocked.start(100, Map::of);
+    nowMs += 50_000;
+    assertFalse(blocked.isStuck());
+    nowMs += 9_999;
+    assertFalse(blocked.isStuck());
+    nowMs++;
+    assertTrue(blocked.isStuck());
+    assertEquals(1, requested.size());
   }
 
   @Test
