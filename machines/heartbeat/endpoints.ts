@@ -3,7 +3,7 @@ import type { Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Endpoint, Member } from '../model/member.ts';
 import type { Behaviour } from '../model/profile.ts';
-import { sameTasks, unionTasks } from '../model/task-list.ts';
+import { sameTasks, sameTasksByRole, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../model/tasks.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
@@ -22,7 +22,7 @@ import { tasksInTransit } from './tasks-in-transit.ts';
  * once for each subtopology that reads it.
  *
  * @param input.group The group after the current heartbeat's changes.
- * @returns The same array until the members, topology or its input topics change. An entry's partition lists
+ * @returns The same array until the members' tasks or endpoints, the topology or its input topics change. An entry's partition lists
  *   are also reused when only other members change.
  */
 export function endpointMap(input: {
@@ -37,11 +37,36 @@ export function endpointMap(input: {
   const inputs = configured === undefined ? NO_INPUTS : inputsOf(configured, topics);
   const cached = mapCache.get(group.members);
   if (cached?.inputs === inputs && cached.behaviour === behaviour) return cached.map;
+  const { members, targets } = group;
+  const latest = latestByTargets.get(targets);
+  const isCurrent =
+    latest?.inputs === inputs &&
+    latest.behaviour === behaviour &&
+    haveSameEntries(latest.members, members);
   const inTransit =
-    behaviour.listTasksInTransit && configured ? tasksInTransit(group, configured) : undefined;
-  const map = computeMap(group, inputs, behaviour, inTransit);
-  mapCache.set(group.members, { inputs, behaviour, map });
+    !isCurrent && behaviour.listTasksInTransit && configured
+      ? tasksInTransit(group, configured)
+      : undefined;
+  const map = isCurrent ? latest.map : computeMap(group, inputs, behaviour, inTransit);
+  const entry = { members, inputs, behaviour, map };
+  mapCache.set(members, entry);
+  // All groups without a target share one empty map, which would keep the entry alive.
+  if (targets.size > 0) latestByTargets.set(targets, entry);
   return map;
+}
+
+/** Whether the members differ only in what the map does not show, such as their epochs. */
+function haveSameEntries(before: Group['members'], after: Group['members']): boolean {
+  let isSame = true;
+  before.forEachChange(after, (_, old, member) => {
+    isSame &&=
+      old !== undefined &&
+      member !== undefined &&
+      old.userEndpoint === member.userEndpoint &&
+      sameTasksByRole(old.assigned, member.assigned) &&
+      sameTasksByRole(old.pendingRevocation, member.pendingRevocation);
+  });
+  return isSame;
 }
 
 /** Returns the partitions that the tasks read. There are none while the topology is unresolved. */
@@ -55,15 +80,17 @@ export function inputPartitions(
 
 const NO_ENDPOINTS: readonly EndpointToPartitions[] = [];
 
+type CachedMap = {
+  readonly members: Group['members'];
+  readonly inputs: InputTopics;
+  readonly behaviour: Behaviour;
+  readonly map: readonly EndpointToPartitions[];
+};
+
 /** Caches endpoint maps. A group's member map is immutable, so its identity is a valid key. */
-const mapCache = new WeakMap<
-  Group['members'],
-  {
-    readonly inputs: InputTopics;
-    readonly behaviour: Behaviour;
-    readonly map: readonly EndpointToPartitions[];
-  }
->();
+const mapCache = new WeakMap<Group['members'], CachedMap>();
+/** A new epoch changes every member in turn, but the tasks of only a few. */
+const latestByTargets = new WeakMap<Group['targets'], CachedMap>();
 
 /** An endpoint and the members, at least one, that share its entry in the map. */
 type Entry = { readonly userEndpoint: Endpoint; readonly members: Member[] };

@@ -25,7 +25,7 @@ export type Encoder = (writer: Writer, value: object) => void;
  */
 export function compileDecoder<T>(schema: Message<T>, version: number): Decoder<T> {
   const source = new DecoderSource(version, isFlexible(schema, version));
-  const main = source.struct(schema.fields);
+  const main = source.struct(schema.fields, schema.isPrefix);
   return assemble(source.lines, main) as Decoder<T>;
 }
 
@@ -99,7 +99,7 @@ abstract class Source {
 
 class DecoderSource extends Source {
   /** Generates a function that reads a struct, and returns the function's name. */
-  struct(fields: Fields): string {
+  struct(fields: Fields, isPrefix = false): string {
     const name = this.uniqueName('readStruct');
     const lines: string[] = [];
     const values: string[] = [];
@@ -112,7 +112,7 @@ class DecoderSource extends Source {
         lines.push(`${value} = ${defaultOf(field)};`);
       }
     }
-    if (this.flexible) lines.push(this.tagSection(fields));
+    if (this.flexible && !isPrefix) lines.push(this.tagSection(fields));
     const locals = values.map((_, index) => `v${index}`);
     this.lines.push(
       `function ${name}(r) {`,
@@ -225,7 +225,10 @@ class EncoderSource extends Source {
   private write(field: AnyField): string {
     const nullable = isNullable(field, this.version);
     const { type } = field;
-    if (type.kind === 'array') return this.writeArray(type.item, nullable);
+    if (type.kind === 'array') {
+      const write = this.writeArray(type.item, nullable);
+      return field.traits.isShared ? this.writeOnce(write) : write;
+    }
     if (type.kind !== 'struct') return `w.${this.method(type.kind, nullable)}(v);`;
     const name = this.struct(type.fields);
     if (!nullable) return `${name}(w, v);`;
@@ -247,6 +250,17 @@ class EncoderSource extends Source {
       `}`,
     );
     return `${name}(w, v);`;
+  }
+
+  /** Wraps the statements that write the array `v`, so that they run once for each array. */
+  private writeOnce(write: string): string {
+    const cache = this.uniqueName('encodedArrays');
+    this.lines.push(`const ${cache} = new WeakMap();`);
+    return [
+      `const known = ${cache}.get(v), start = w.offset;`,
+      `if (known !== undefined) w.raw(known);`,
+      `else { ${write} if (v?.length > 0) ${cache}.set(v, new Uint8Array(w.finish().subarray(start))); }`,
+    ].join('\n');
   }
 
   /** Generates an expression that is true if `value` differs from the field's default. */

@@ -36,6 +36,7 @@ type Traits = {
   readonly ignorable: boolean;
   readonly default: unknown;
   readonly isRepeated?: true;
+  readonly isShared?: true;
 };
 
 /**
@@ -103,6 +104,14 @@ export class Field<out T> {
   repeated(): Field<T> {
     return this.with({ isRepeated: true });
   }
+
+  /**
+   * Marks an array that many messages share. An encoder keeps the bytes of each such array for as
+   * long as that array lives, so the array must not change once it has been encoded.
+   */
+  shared(): Field<T> {
+    return this.with({ isShared: true });
+  }
 }
 
 /** The decoded type of a struct. Fields that a version lacks have their defaults. */
@@ -157,6 +166,8 @@ export type Message<T> = {
   /** The first version with compact lengths and tagged fields, or undefined if there is none. */
   readonly flexibleSince: number | undefined;
   readonly fields: Fields;
+  /** Whether the fields are only the first of a message, so that a decoder must stop after them. */
+  readonly isPrefix?: true;
 };
 export type AnyMessage = Message<unknown>;
 

@@ -12,17 +12,17 @@ import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { replyWithError } from '../../server/reply-with-error.ts';
-import type { ResponseOf } from '../../wire/apis.ts';
 import {
   type LentIdentity,
   readDirectFields,
   withHeartbeatFields,
 } from '../../wire/direct-mode.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import type { HeartbeatWithoutEndpoints } from '../../wire/heartbeat-response.ts';
 import { partitionOfKey } from '../handlers/offset-commits.ts';
 import type { PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import { responseBody } from '../proxy/local-response.ts';
+import { heartbeatResponseBody } from '../proxy/local-response.ts';
 import { readMemberFields } from '../proxy/request-prefix.ts';
 import type { CutOffGroups } from './cut-off-groups.ts';
 import type { DrainRequests } from './drain-requests.ts';
@@ -40,8 +40,6 @@ export type DirectHeartbeatsDependencies = {
   readonly config: Pick<Config, 'behaviour'>;
   readonly clock: Clock;
 };
-
-type Response = ResponseOf<'StreamsGroupHeartbeat'>;
 
 const HOLD_MAX_MS = 5_000;
 const HOLDS_PER_SESSION = 3;
@@ -79,7 +77,7 @@ async function complete(
   direct: DirectFields | undefined,
 ): Promise<HandlerResult> {
   const { groupId, memberId, memberEpoch } = readMemberFields(request);
-  const response = responseBody('StreamsGroupHeartbeat', request, result);
+  const response = heartbeatResponseBody(request, result);
   if (response.errorCode !== ERROR_CODES.NONE || response.memberEpoch <= JOIN_EPOCH) return result;
   deps.loans.heard(groupId, memberId, direct);
   // This wait comes first, so that the fence and the loan are current when the response is sent.
@@ -114,7 +112,7 @@ async function complete(
 function loanFor(
   loans: IdentityLoans,
   request: IncomingRequest,
-  { memberEpoch }: Response,
+  { memberEpoch }: HeartbeatWithoutEndpoints,
   { holdsIdentity, isThroughGateway }: DirectFields,
 ): LentIdentity | 'keep' | undefined {
   if (isThroughGateway) return undefined;
@@ -129,7 +127,7 @@ function loanFor(
  */
 function grantedTasks(
   request: IncomingRequest,
-  { activeTasks }: Response,
+  { activeTasks }: HeartbeatWithoutEndpoints,
   moved: TaskList,
 ): TaskList {
   if (activeTasks === null || activeTasks.length === 0) return NO_TASKS;

@@ -24,7 +24,7 @@ import { topicsOfOtherTopologies } from '../other-topologies.ts';
 import { FENCED_TEXT } from '../placeholder/failure.ts';
 import type { GroupOwnership, PlaceholderStatus } from '../placeholder/placeholder.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import { responseBody } from '../proxy/local-response.ts';
+import { heartbeatResponseBody } from '../proxy/local-response.ts';
 import { readMemberFields } from '../proxy/request-prefix.ts';
 
 export type HeartbeatGuardDependencies = {
@@ -157,7 +157,7 @@ export class HeartbeatGuard {
     pending: ReturnType<Handler>,
   ): Promise<HandlerResult> {
     const response = await pending;
-    const { errorCode: code } = responseBody('StreamsGroupHeartbeat', request, response);
+    const { errorCode: code } = heartbeatResponseBody(request, response);
     if (code !== errorCode('GROUP_ID_NOT_FOUND')) return response;
     const mayRejoin = await this.deps.migrations.mayRejoin(groupId).catch(returnUpstreamError);
     if (mayRejoin === false) return response;

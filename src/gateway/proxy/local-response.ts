@@ -2,6 +2,10 @@ import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispa
 import { decodeUpstreamResponse } from '../../upstream/decode-response.ts';
 import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
 import { decodeRequestHeader, encodeRequestFrame } from '../../wire/headers.ts';
+import {
+  decodeWithoutEndpoints,
+  type HeartbeatWithoutEndpoints,
+} from '../../wire/heartbeat-response.ts';
 
 const LENGTH_BYTES = 4;
 
@@ -38,8 +42,18 @@ export function responseBody<N extends ApiName>(
   { apiVersion }: IncomingRequest,
   result: HandlerResult,
 ): ResponseOf<N> {
+  return decodeUpstreamResponse(name, apiVersion, frameOf(name, result));
+}
+
+/** Like {@link responseBody}, but leaves out the endpoint map, which is costly to decode. */
+export function heartbeatResponseBody(
+  { apiVersion }: IncomingRequest,
+  result: HandlerResult,
+): HeartbeatWithoutEndpoints {
+  return decodeWithoutEndpoints(apiVersion, frameOf('StreamsGroupHeartbeat', result));
+}
+
+function frameOf(name: ApiName, result: HandlerResult): Buffer {
   if (typeof result === 'string') throw new Error(`The local ${name} handler returned no response`);
-  const bytes = Buffer.isBuffer(result) ? result : Buffer.concat([...result]);
-  const response = bytes.subarray(LENGTH_BYTES);
-  return decodeUpstreamResponse(name, apiVersion, response);
+  return (Buffer.isBuffer(result) ? result : Buffer.concat([...result])).subarray(LENGTH_BYTES);
 }

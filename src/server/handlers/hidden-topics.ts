@@ -1,6 +1,7 @@
 /** Keeps the topics that a member may not describe out of its pattern searches and responses. */
 
 import type {
+  EndpointToPartitions,
   HeartbeatRequest,
   HeartbeatResponse,
   StatusName,
@@ -95,6 +96,19 @@ export async function hideTopics(
   return { ...filtered, statuses };
 }
 
+const topicsByMap = new WeakMap<readonly EndpointToPartitions[], readonly string[]>();
+
+/** Returns the distinct topics in an endpoint map, which all members of a group get. */
+function topicsIn(endpoints: readonly EndpointToPartitions[]): readonly string[] {
+  let names = topicsByMap.get(endpoints);
+  if (names === undefined) {
+    const lists = endpoints.flatMap((entry) => [entry.activePartitions, entry.standbyPartitions]);
+    names = [...new Set(lists.flat().map(({ topic }) => topic))];
+    topicsByMap.set(endpoints, names);
+  }
+  return names;
+}
+
 async function filterEndpoints(
   result: HeartbeatResponse,
   { endpointInformationEpoch }: HeartbeatRequest,
@@ -106,17 +120,14 @@ async function filterEndpoints(
   // Kafka, which has no source topic patterns, neither merges nor filters endpoints.
   if (endpoints === null || !(behaviour.mergeEndpoints || behaviour.resolveSourceTopicRegex))
     return result;
-  const names = endpoints
-    .flatMap(({ activePartitions, standbyPartitions }) => [
-      ...activePartitions,
-      ...standbyPartitions,
-    ])
-    .map(({ topic }) => topic);
+  const names = topicsIn(endpoints);
   const visible = await describableTopics(authorizer, incoming, names);
   // If the topics cannot be authorized now, omit the endpoints and return the member's own endpoint
   // epoch, so that its next heartbeat asks for them again.
   if (visible === undefined)
     return { ...result, partitionsByUserEndpoint: null, endpointInformationEpoch };
+  // The same array lets the encoder reuse its bytes.
+  if (visible.size === names.length) return result;
   const isVisible = ({ topic }: { readonly topic: string }) => visible.has(topic);
   const partitionsByUserEndpoint = endpoints.map((entry) => ({
     userEndpoint: entry.userEndpoint,

@@ -108,6 +108,8 @@ export const streamsGroupHeartbeatResponse = message(
         activePartitions: array(topicPartition),
         standbyPartitions: array(topicPartition),
       }),
-    ).nullable(),
+    )
+      .nullable()
+      .shared(),
   },
 );

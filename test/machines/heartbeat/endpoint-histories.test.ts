@@ -42,6 +42,26 @@ function fetchEndpoints(
 const staleEpoch = { endpointInformationEpoch: -1 };
 
 describe('interactive-query endpoints', () => {
+  it('are the same array through a new epoch, until a task or an endpoint changes', () => {
+    const fixture = createFixture('kip');
+    const mapOf = (fields = {}) =>
+      fixture.heartbeat('A', 'told', { with: { ...staleEpoch, ...fields } })
+        ?.partitionsByUserEndpoint;
+    fixture.join('A', { with: { userEndpoint: HOST_A } });
+    fixture.join('B', { with: { userEndpoint: HOST_B } });
+    fixture.settle('A', 'B');
+    const before = mapOf();
+    expect(mapOf({ rackId: 'another' })).to.equal(before);
+    fixture.settle('A', 'B');
+    expect(mapOf()).to.deep.equal(before);
+    expect(mapOf({ userEndpoint: { ...HOST_A, port: 1 } })?.[0]?.userEndpoint.port).to.equal(1);
+    fixture.leave('B');
+    fixture.settle('A');
+    expect(mapOf()?.map(({ activePartitions }) => activePartitions)).to.deep.equal([
+      [{ topic: 'in', partitions: [0, 1] }],
+    ]);
+  });
+
   for (const profile of ['kip', 'kafka'] as const) {
     it(`S37 Only members with endpoints bump the endpoint epoch, and the map is sent when epochs differ (${profile})`, () => {
       const fixture = createFixture(profile);
