@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { parse } from 'yaml';
 import { DIRECT_EXAMPLE, GATEWAY_EXAMPLE } from '../bench/availability/example-deployment.ts';
 import type { Config } from '../src/config/config.ts';
 import { settingNames, settingsByName } from '../src/config/definitions.ts';
@@ -86,6 +87,19 @@ describe('the deployment examples', () => {
       expect(lines.map((line) => line.trim())).to.include.members(advised ?? []);
     }
   });
+
+  for (const file of ['application.yaml', 'direct-application.yaml', 'static-application.yaml']) {
+    it(`prefer to spread the pods of ${file} over the nodes`, () => {
+      const { metadata, spec } = parse(read(file).split('---')[0] ?? '').spec.template;
+      expect(spec.topologySpreadConstraints).to.containSubset([
+        {
+          topologyKey: 'kubernetes.io/hostname',
+          whenUnsatisfiable: 'ScheduleAnyway',
+          labelSelector: { matchLabels: metadata.labels },
+        },
+      ]);
+    });
+  }
 
   describe('and the recipe for a new application', () => {
     const page = readFileSync(join(projectRoot, 'docs/applications.md'), 'utf8');

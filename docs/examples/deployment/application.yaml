@@ -26,6 +26,15 @@ spec:
       # This covers the hook's DRAIN_SECONDS, its last request and KafkaStreams.close().
       # The cluster autoscaler waits only 600 s, unless its --max-graceful-termination-sec is raised.
       terminationGracePeriodSeconds: 900
+      # If one node takes most pods with it, their tasks wait for the session timeout. This is only a preference.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: orders }
+          # The old pods of a rollout are about to go, so they must not count.
+          matchLabelKeys: [pod-template-hash]
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

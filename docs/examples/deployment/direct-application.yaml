@@ -26,6 +26,15 @@ spec:
       # This covers DRAIN_SECONDS and the timeout of KafkaStreams.close, so change both values together.
       # A pod stops as soon as its drain is done. See docs/zero-downtime.md#the-costs-of-a-long-drain.
       terminationGracePeriodSeconds: 600
+      # If one node takes most pods with it, their tasks wait for the session timeout. This is only a preference.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: payments }
+          # The old pods of a rollout are about to go, so they must not count.
+          matchLabelKeys: [pod-template-hash]
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000

@@ -26,6 +26,13 @@ spec:
     spec:
       # This covers the timeout of KafkaStreams.close.
       terminationGracePeriodSeconds: 30
+      # If one node takes most pods with it, their tasks wait for the session timeout. This is only a preference.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: inventory }
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
