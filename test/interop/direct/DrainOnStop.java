@@ -2,10 +2,12 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import io.headgate.streams.Headgate;
 import java.time.Duration;
+import java.util.ArrayList;
 
 /**
  * Runs StreamsApp with a shutdown hook that calls Headgate.drain. The first argument has its options, including
- * "drainMs". A second argument starts another application, which is not drained. With "stays", the hook never closes.
+ * "drainMs". Each further argument starts another application, which only "onSigterm" drains.
+ * With "stays", the hook never closes.
  * With "remains", it closes without leaving the group, as Spring Kafka does. With "onSigterm", the drain
  * precedes the hook, whose call only returns the result.
  */
@@ -14,7 +16,9 @@ public final class DrainOnStop {
         var json = new ObjectMapper();
         var options = (ObjectNode) json.readTree(args[0]);
         var app = new StreamsApp(options);
-        if (args.length > 1) new StreamsApp((ObjectNode) json.readTree(args[1])).start();
+        var others = new ArrayList<StreamsApp>();
+        for (int i = 1; i < args.length; i++) others.add(new StreamsApp((ObjectNode) json.readTree(args[i])));
+        for (StreamsApp other : others) other.start();
         var timeout = Duration.ofMillis(options.get("drainMs").asLong());
         if (options.has("onSigterm")) Headgate.drainOnSigterm(timeout);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
@@ -26,6 +30,7 @@ public final class DrainOnStop {
             while (options.has("stays")) org.apache.kafka.common.utils.Utils.sleep(1_000);
             if (options.has("remains")) closeAndRemain(app);
             else app.close();
+            others.forEach(StreamsApp::close);
             System.out.println(json.createObjectNode().put("event", "closed"));
         }));
         var run = StreamsApp.class.getDeclaredMethod("run");

@@ -3,7 +3,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { GroupStateResponse } from '../../../src/admin/views.ts';
-import { type DirectApplication, SLOW_FEED } from '../../support/direct/direct-application.ts';
+import {
+  type Coordinator,
+  DirectApplication,
+  type Options,
+  SLOW_FEED,
+} from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { DrainingProcess } from './draining-process.ts';
@@ -97,6 +102,79 @@ const EXPLICIT_LIMIT = sixThreads(
   { recordsPerTask: 500, warmups: 2 },
 );
 
+/** Lets `b` join, and returns the time of the drain of `a`, and the most warm-ups at a time. */
+async function timeDrain(app: DirectApplication, gateway: Coordinator) {
+  await app.start('b');
+  await app.group('the new thread', ({ members }) => members.length === 2);
+  const startMs = Date.now();
+  let peak = 0;
+  await sampleDuring(new Rollout(app, gateway).drain(['a']), async () => {
+    peak = Math.max(peak, warmupsOf(await app.group('its state', () => true)).length);
+  });
+  const ms = Date.now() - startMs;
+  console.log(`      ${app.id}: the drain took ${ms} ms`);
+  await logPause(app, startMs);
+  await app.expectExactOutput();
+  return { ms, peak };
+}
+
+/** Drains 12 tasks to one thread, with the default number of warm-ups and, beside that, with two. */
+function busyTasks(percent: number, fields: Options): Scenario {
+  const restoreRate = 500;
+  const options = {
+    ...fields,
+    tasks: 12,
+    restoreRate,
+    outputByTask: true,
+    feedIntervalMs: 1_000,
+    config: { ...fields.config, 'restore.consumer.max.poll.records': 100 },
+  };
+  return {
+    id: `busy-${percent}`,
+    title: `drains tasks that write ${percent}% of the restoration rate as fast as with a limit of two`,
+    options,
+    flags: ['--set', 'group.streams.acceptable.recovery.lag=500'],
+    async run(app, gateway) {
+      const limited = new DirectApplication(`${app.id}-limited`, app.cluster, gateway, options);
+      const set = { 'streams.num.warmup.replicas': 2 };
+      const { bootstrap } = gateway;
+      await app.cluster.client.call('setGroupConfig', { bootstrap, group: limited.id, set });
+      const inBoth = <T>(work: (each: DirectApplication) => Promise<T>) =>
+        Promise.all([work(app), work(limited)]);
+      try {
+        await inBoth(async (each) => {
+          await each.createTopics();
+          await each.start('a');
+          await fill(each, 12, 1_000);
+        });
+        await inBoth((each) => each.feed((restoreRate * percent) / 100));
+        const [usual, withLimit] = await inBoth((each) => timeDrain(each, gateway));
+        expect(usual.peak).to.equal(2);
+        expect(usual.ms).to.be.at.most(1.1 * withLimit.ms);
+      } finally {
+        await limited.stop();
+      }
+    },
+  };
+}
+
+const QUICK_TASKS: Scenario = {
+  id: 'quick-tasks',
+  title: 'drains 24 quick tasks to one thread within 35 s, with default settings',
+  options: { ...SLOW_FEED, tasks: 24, outputByTask: true },
+  async run(app, gateway) {
+    await app.createTopics();
+    await app.start('a');
+    await fill(app, 24, 13_000);
+    const topic = `${app.id}-counts-changelog`;
+    const ends = (await app.cluster.client.call('endOffsets', { topic })) as number[];
+    expect(Math.min(...ends), 'the smallest changelog').to.be.above(10_000);
+    const { ms, peak } = await timeDrain(app, gateway);
+    expect(peak).to.equal(2);
+    expect(ms).to.be.below(35_000);
+  },
+};
+
 const RELIEVED: Scenario = {
   id: 'relieved',
   title: 'continues the warm-ups of in-memory stores after standbys have ended the drain',
@@ -116,7 +194,7 @@ const RELIEVED: Scenario = {
       .but.not.include.keys('block-cache-usage');
     const { lines } = app.cluster.client;
     const sinceIndex = lines.length;
-    await app.start('c', { restoreRate: 40 });
+    await app.start('c', { restoreRate: 20, threads: 3 });
     await app.group('two warm-ups', (group) => warmupsOf(group).length === 2);
     const [during] = await Promise.all([
       app.group('more warm-ups', (group) => warmupsOf(group).length > 2),
@@ -133,10 +211,10 @@ const RELIEVED: Scenario = {
     await app.close('a');
     await app.group(
       'the assignment without a',
-      ({ state, members }) => state === 'Stable' && members.length === 2,
+      ({ state, members }) => state === 'Stable' && members.length === 4,
     );
     await app.update('c', { restoreRate: 0 });
-    await app.settled(2);
+    await app.settled(4);
     await app.expectExactOutput();
     const changelogs = started.map((task) => `${app.id}-counts-changelog-${task.split('_')[1]}`);
     const restored = lines
@@ -206,4 +284,9 @@ const QUERIES: Scenario = {
 extendedSuite('the warm-ups of a drain', () => {
   const cluster = useCluster('4.4.0', '4.4.0');
   defineScenarios([ALL_THREADS, EXPLICIT_LIMIT, RELIEVED, QUERIES], () => cluster());
+
+  describe('with busy tasks', () =>
+    defineScenarios([busyTasks(80, {}), busyTasks(110, EOS)], () => cluster()));
+
+  describe('alone', () => defineScenarios([QUICK_TASKS], () => cluster()));
 });

@@ -23,8 +23,8 @@ type Tasks = Readonly<Record<'active' | 'standby' | 'warmup', readonly string[]>
 type Described = { members: readonly { clientId: string; current: Tasks }[] };
 export type ProcessOptions = Options & {
   readonly jar?: string;
-  /** Another application, which runs in the same JVM with one thread. */
-  readonly beside?: DirectApplication;
+  /** Other applications, which run in the same JVM with one thread each. */
+  readonly beside?: DirectApplication | readonly DirectApplication[];
 };
 
 export const NO_ADMIN_PORT = ['--admin-port', 'off'];

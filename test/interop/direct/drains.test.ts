@@ -3,16 +3,19 @@ import {
   DIRECT_RELEASE,
   OPTIONAL_STANDBY_RELEASE,
   skipWithoutRelease,
+  TIMELINE_RELEASE,
 } from '../../support/released-build.ts';
 import {
   ALL_REMAIN,
+  BLOCKED_UPDATER,
   DRAINS_WITH_RELEASE,
-  DRAINS_WITHOUT_PROTECTED_BYTE,
+  drainsWithRelease,
   LONG_DRAINS,
 } from './drains.ts';
 import { EXITS } from './exit-during-drain.ts';
+import { REFUSED_DRAINS, SEVERAL_APPLICATIONS } from './last-process.ts';
 import { MICRONAUT_DRAIN } from './micronaut-scenario.ts';
-import { OTHER_HOOKS, SLOW_THREADS, STUCK_THREADS } from './recipe-scenarios.ts';
+import { OTHER_HOOKS, OUTAGES, SLOW_THREADS, STUCK_THREADS } from './recipe-scenarios.ts';
 import { defineScenarios } from './scenarios.ts';
 import { SPRING_DRAINS } from './spring-scenario.ts';
 import { useCluster } from './use-cluster.ts';
@@ -28,15 +31,25 @@ extendedSuite('an application that drains itself', () => {
   describe('with a slow or stuck thread', () =>
     defineScenarios([...SLOW_THREADS, ...STUCK_THREADS], () => cluster()));
 
+  describe('while Headgate is down, or Kafka holds a lock', () =>
+    defineScenarios([...OUTAGES, BLOCKED_UPDATER], () => cluster()));
+
+  describe('as the last process', () => defineScenarios(REFUSED_DRAINS, () => cluster()));
+
+  describe('in several pods, alone', () =>
+    defineScenarios([SEVERAL_APPLICATIONS], () => cluster()));
+
   describe('with this release, alone', () => defineScenarios([ALL_REMAIN], () => cluster()));
 
   describe('with a thread that exits', () => defineScenarios(EXITS, () => cluster()));
 
-  describe('with release 0.7.0', () => {
+  // Release 0.7.0 neither sends nor reads the byte which says that the remaining tasks are protected.
+  describe('with releases 0.7.0 and 0.8.0', () => {
+    const releases = [OPTIONAL_STANDBY_RELEASE, TIMELINE_RELEASE];
     before(function () {
-      skipWithoutRelease(this, OPTIONAL_STANDBY_RELEASE);
+      for (const release of releases) skipWithoutRelease(this, release);
     });
-    defineScenarios(DRAINS_WITHOUT_PROTECTED_BYTE, () => cluster());
+    defineScenarios(releases.flatMap(drainsWithRelease), () => cluster());
   });
 
   describe('with release 0.3.0', () => {

@@ -10,7 +10,7 @@ import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import {
   DIRECT_RELEASE,
-  OPTIONAL_STANDBY_RELEASE,
+  type Release,
   releasedLibraryJar,
   releasedMainFile,
 } from '../../support/released-build.ts';
@@ -28,7 +28,7 @@ type Start = (
   options?: ProcessOptions,
   of?: { app: DirectApplication; bootstrap: string },
 ) => Promise<DrainingProcess>;
-type Context = {
+export type Context = {
   readonly app: DirectApplication;
   readonly gateway: MeteredGateway;
   readonly start: Start;
@@ -36,7 +36,7 @@ type Context = {
 
 const ONE_STANDBY = ['--set', 'group.streams.num.standby.replicas=1'];
 /** Two heartbeat intervals and 5 s. */
-const PROMPT_MS = 15_000;
+export const PROMPT_MS = 15_000;
 /** The size of the field 9998, which the released library does not send. */
 const HOLDS_IDENTITY_BYTES = 4;
 /** This outlasts a session, and several of the library's periods for reconnecting. */
@@ -355,6 +355,34 @@ const DOWN = scenario(
   },
 );
 
+/** The state updater calls the listener while it holds the lock that guards its tasks. */
+export const BLOCKED_UPDATER = scenario(
+  {
+    id: 'drain-updater',
+    title: 'returns by its timeout while a listener blocks the state updater',
+    options: SLOW_FEED,
+    open: ({ folder, brokers }) =>
+      MeteredGateway.open(folder, ['--upstream', brokers, ...ONE_STANDBY]),
+  },
+  async (context) => {
+    const { app } = context;
+    const drainMs = 45_000;
+    const a = await startPair(context, { drainMs, stays: true, blocked: 'promotion' });
+    await hasStandbys(app);
+    await a.event('standby-start');
+    await app.close('b');
+    await a.event('blocked');
+    await app.start('c');
+    await app.group('the join of c', ({ members }) => members.length === 2);
+    // The thread counts as stuck after 40 s, which must fall within the drain.
+    await sleep(10_000);
+    const { isSafe, ms, message } = await a.terminate();
+    expect(isSafe).to.equal(false);
+    expect(message).to.contain('has neither polled nor committed');
+    expect(ms).to.be.below(drainMs);
+  },
+);
+
 const RELEASED_LIBRARY = scenario(
   {
     id: 'drain-library',
@@ -437,24 +465,19 @@ function drainsWith(
   });
 }
 
-/** That release neither sends nor reads the byte which says that the remaining tasks are protected. */
-export const DRAINS_WITHOUT_PROTECTED_BYTE: readonly Scenario[] = [
+export const drainsWithRelease = (release: Release): readonly Scenario[] => [
   drainsWith(
     {
-      id: 'drain-older-server',
-      title: `drains on SIGTERM with the server of ${OPTIONAL_STANDBY_RELEASE}`,
+      id: `drain-server-${release}`,
+      title: `drains on SIGTERM with the server of ${release}`,
       open: async ({ folder, brokers }) =>
-        MeteredGateway.open(
-          folder,
-          ['--upstream', brokers],
-          await releasedMainFile(OPTIONAL_STANDBY_RELEASE),
-        ),
+        MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile(release)),
     },
     async () => ({ onSigterm: true }),
   ),
   drainsWith(
-    { id: 'drain-older-library', title: `drains with the library of ${OPTIONAL_STANDBY_RELEASE}` },
-    async () => ({ jar: await releasedLibraryJar(OPTIONAL_STANDBY_RELEASE) }),
+    { id: `drain-library-${release}`, title: `drains with the library of ${release}` },
+    async () => ({ jar: await releasedLibraryJar(release) }),
   ),
 ];
 export const LONG_DRAINS = [LARGE_STATE, ALL_AT_ONCE, WITHOUT_BROKERS, DISABLED, DOWN];

@@ -36,6 +36,8 @@ const BLOCKED_WARMUPS = {
 const RESUMPTION_MAX_MS = 90_000;
 /** As `minReadySeconds` does, this lets the group ask `a` for tasks before its drain begins. */
 const READY_MS = 30_000;
+/** This outlasts the deadline of a thread without an identity, and the limits for a stuck thread. */
+const OUTAGE_MS = 70_000;
 
 function recipe({ input, ...fields }: Fields, test: (context: Context) => Promise<void>): Scenario {
   return {
@@ -219,15 +221,20 @@ function hung(id: string, what: string, options: Options): Scenario {
   return stuck({ id, title, options }, ({ a }) => update(a, { blocked: 'processor' }));
 }
 
-function cutOff(id: string, what: string, options: Options): Scenario {
+function cutOff(
+  id: string,
+  what: string,
+  options: Options,
+  how: 'cutOff' | 'silence' = 'cutOff',
+): Scenario {
   return stuck(
     {
       id,
-      title: `replaces ${what} that reaches no broker`,
+      title: `replaces ${what} ${how === 'cutOff' ? 'that reaches no broker' : 'whose brokers fall silent'}`,
       options,
       open: ({ folder, brokers }) => MeteredGateway.behindProxy(folder, brokers, []),
     },
-    ({ gateway }) => gateway.upstream.cutOff(`${id}-a`),
+    ({ gateway }) => gateway.upstream[how](`${id}-a`),
   );
 }
 
@@ -254,6 +261,38 @@ const ALREADY_REMOVED = recipe(
   },
 );
 
+/** Without an identity, the thread waits for Headgate in a commit, and then drops its tasks. */
+function outage(id: string, guarantee: string, isLending: boolean, options: Options): Scenario {
+  return recipe(
+    {
+      id,
+      title: `continues the drain of ${guarantee} instance ${isLending ? 'with' : 'without'} an identity after an outage of 70 s`,
+      options,
+      flags: ['--set', `gateway.direct.commits.enable=${isLending}`],
+      input: TWO_LARGE_TASKS,
+    },
+    async (context) => {
+      const { app, gateway, a } = context;
+      await awaitState(app, TWO_LARGE_TASKS);
+      await startSuccessor(app, BLOCKED_WARMUPS);
+      try {
+        a.child.kill('SIGTERM');
+        await app.group('the drain', ({ members }) => members.some(({ draining }) => draining));
+        await gateway.kill();
+        await sleep(OUTAGE_MS);
+        expect(a.log).not.to.contain('] The drain ');
+        await gateway.start();
+      } finally {
+        await app.update('b', { blocked: '' });
+      }
+      expect(await a.drainResult(app.id)).to.contain(SAFE);
+      await app.progresses();
+      // A thread that drops its tasks repeats the records since its last commit.
+      if (isLending || options === EOS) await app.expectExactOutput();
+    },
+  );
+}
+
 export const SLOW_THREADS: readonly Scenario[] = [
   PUNCTUATION,
   LONG_BATCH,
@@ -266,4 +305,10 @@ export const STUCK_THREADS: readonly Scenario[] = [
   cutOff('recipe-cut', 'an instance', {}),
   ALREADY_REMOVED,
   cutOff('recipe-cut-eos', 'an exactly-once instance', { config: EXACTLY_ONCE }),
+  cutOff('recipe-silent', 'an instance', {}, 'silence'),
+  cutOff('recipe-silent-eos', 'an exactly-once instance', { config: EXACTLY_ONCE }, 'silence'),
 ];
+export const OUTAGES: readonly Scenario[] = [true, false].flatMap((isLending) => [
+  outage(`recipe-outage-${isLending}`, 'an at-least-once', isLending, {}),
+  outage(`recipe-outage-eos-${isLending}`, 'an exactly-once', isLending, EOS),
+]);

@@ -283,7 +283,11 @@ extendedSuite('takeovers from real applications', function () {
 
     it('remove a process that keeps falling silent once, and again after its restart', async () => {
       groups = everyKind('backoff', ['b']);
-      const slow = { config: { 'retry.backoff.ms': 5_000, 'retry.backoff.max.ms': 30_000 } };
+      // The manual advises this handler through the gateway, where a removal can end a thread.
+      const slow = ({ kind }: WatchedGroup) => ({
+        config: { 'retry.backoff.ms': 5_000, 'retry.backoff.max.ms': 30_000 },
+        ...(kind.mode === 'gateway' && { onError: 'thread' }),
+      });
       // The killed run is rightly removed at its doubled timeout, unless its successor joins first.
       const removalsOf = (group: WatchedGroup) => group.journal(0, /returned after its removal/);
       const warns = (group: WatchedGroup, isExpected: boolean) =>
@@ -294,21 +298,18 @@ extendedSuite('takeovers from real applications', function () {
         );
       await inEach(groups, async (group) => {
         await group.configure(TAKEOVER_CONFIGS);
-        await group.run(jvm, slow);
+        await group.run(jvm, slow(group));
         await warns(group, true);
         await group.caughtUp();
         await sleep(25_000);
         expect(await removalsOf(group), group.id).to.have.length(1);
-        group.expectNoThreadDeath();
+        group.expectOnlyDeathsOfRemovedThreads('offsetsOfRemovedMember');
       });
       await jvm.client.kill();
       jvm = site.startJvm('bob');
       await inEach(groups, async (group) => {
-        await group.startVictim(jvm, slow);
-        const hasReturned = async () => {
-          group.expectNoThreadDeath();
-          return (await removalsOf(group)).length === 2;
-        };
+        await group.startVictim(jvm, slow(group));
+        const hasReturned = async () => (await removalsOf(group)).length === 2;
         await waitFor('the next removal', hasReturned, {
           timeoutMs: 120_000,
           pause: () => sleep(500),
@@ -320,7 +321,7 @@ extendedSuite('takeovers from real applications', function () {
         await sleep(20_000);
         await group.processes();
         expect(await removalsOf(group), group.id).to.have.length(2);
-        group.expectNoThreadDeath();
+        group.expectOnlyDeathsOfRemovedThreads('offsetsOfRemovedMember');
         if (group.id.includes('eos')) await group.app.expectExactOutput();
       });
     });

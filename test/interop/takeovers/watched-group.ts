@@ -35,6 +35,11 @@ const HEARTBEAT_INTERVAL_MS = 1_000;
 /** The default of `streams.acceptable.recovery.lag`. */
 const ACCEPTABLE_LAG = 10_000;
 const WAIT = { timeoutMs: 120_000, pause: () => sleep(500) };
+/** A text in each error that Kafka's client can throw on a removed thread. */
+const DEATHS = {
+  pollWithoutSubscription: EXCEPTIONS.pollWithoutSubscription.quote,
+  offsetsOfRemovedMember: 'UnknownMemberIdException',
+};
 
 export type GroupKind = {
   readonly mode: Mode;
@@ -118,6 +123,7 @@ export class WatchedGroup {
 
   /** Starts process `a`, always with the same state directory. */
   startVictim(jvm: Cluster, options: Options = {}): Promise<void> {
+    if (this.#victim?.cluster !== jvm) this.#excusedDeaths = 0;
     this.#victim = new DirectApplication(this.id, jvm, this.#site, this.#options);
     return this.#victim.start('a', {
       ...this.#identityOf('a'),
@@ -241,12 +247,11 @@ export class WatchedGroup {
   }
 
   /** Through the gateway, Kafka's client can stop the thread of `a` once after each removal. */
-  expectOnlyDeathsOfRemovedThreads(): void {
+  expectOnlyDeathsOfRemovedThreads(id: keyof typeof DEATHS = 'pollWithoutSubscription'): void {
     const death = this.victim.events('uncaught')[this.#excusedDeaths];
-    const { quote } = EXCEPTIONS.pollWithoutSubscription;
-    if (this.kind.mode === 'gateway' && JSON.stringify(death ?? '').includes(quote)) {
+    if (this.kind.mode === 'gateway' && JSON.stringify(death ?? '').includes(DEATHS[id])) {
       this.#excusedDeaths += 1;
-      console.log(`      ${this.id}: pollWithoutSubscription, ${this.#excusedDeaths} so far`);
+      console.log(`      ${this.id}: ${id}, ${this.#excusedDeaths} so far`);
     }
     this.expectNoThreadDeath();
   }

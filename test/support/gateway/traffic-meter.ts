@@ -47,8 +47,7 @@ export class TrafficMeter {
   #refusesConnections = false;
   readonly #brokerAddresses: Replacement[] = [];
   readonly #replacements: Replacement[] = [];
-  #heldApi: string | undefined;
-  #heldPrefix = '';
+  #isHeld: (api: string, clientId: string) => boolean = () => false;
   #heartbeatError: number | undefined;
   readonly #held: Socket[] = [];
 
@@ -109,9 +108,14 @@ export class TrafficMeter {
   }
 
   /** Delays the matching clients' requests of this API, and those behind them, until {@link release}. */
-  holdAt(api: string, clientIdPrefix = ''): void {
-    this.#heldApi = api;
-    this.#heldPrefix = clientIdPrefix;
+  holdAt(api: string, ...clientIdPrefixes: readonly string[]): void {
+    const prefixes = clientIdPrefixes.length > 0 ? clientIdPrefixes : [''];
+    this.#isHeld = (name, clientId) => name === api && prefixes.some((p) => clientId.startsWith(p));
+  }
+
+  /** Leaves every request of the matching clients unanswered, as a firewall does, until {@link release}. */
+  silence(clientIdPrefix: string): void {
+    this.#isHeld = (_, clientId) => clientId.startsWith(clientIdPrefix);
   }
 
   /** Whether {@link holdAt} has delayed a request. */
@@ -125,7 +129,7 @@ export class TrafficMeter {
   }
 
   release(): void {
-    this.#heldApi = undefined;
+    this.#isHeld = () => false;
     for (const server of this.#held.splice(0)) server.uncork();
   }
 
@@ -192,7 +196,7 @@ export class TrafficMeter {
         connection.clientId = clientId ?? '';
         const api = apiByKey(apiKey)?.name ?? String(apiKey);
         connection.apis.add(api);
-        if (api === this.#heldApi && connection.clientId.startsWith(this.#heldPrefix)) {
+        if (this.#isHeld(api, connection.clientId)) {
           server.cork();
           this.#held.push(server);
         }
