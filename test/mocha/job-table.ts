@@ -4,7 +4,7 @@ import { PARTS } from './parts.ts';
 
 export const TABLE = 'test/mocha/jobs.tsv';
 export const EXTENDED_TIMES = 'test/mocha/extended-times.tsv';
-const ROW = /^(\S+)\t(yes|long|no|simulated)\t(\d+)\t(\d+)\t(.+)$/;
+const ROW = /^(\S+)\t(yes|long|no|low)\t(\d+)\t(\d+)\t(.+)$/;
 const SUITES = ['unit', 'slow', 'model', 'recorded', 'install', 'e2e', 'browser', 'interop'];
 
 /** The name of a job is an npm command, or a pattern for the names of test files. */

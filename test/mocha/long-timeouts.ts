@@ -1,9 +1,9 @@
-// Lengthens every timeout of Mocha in a job with low priority, which may get little CPU for minutes.
-// Such a job only computes, so its timeouts catch hangs and state no promise.
+// Lengthens every timeout of Mocha in a job with low priority, which gets little CPU at times.
+// The timeouts of such a job catch hangs, and state no promise.
 
 import Mocha from 'mocha';
+import { TIMEOUT_FACTOR } from '../support/wait-for.ts';
 
-const FACTOR = 20;
 const { prototype } = Mocha.Runnable;
 const timeout: (this: Mocha.Runnable, ...args: never[]) => unknown = prototype.timeout;
 
@@ -11,6 +11,6 @@ const timeout: (this: Mocha.Runnable, ...args: never[]) => unknown = prototype.t
 Object.assign(prototype, {
   timeout(this: Mocha.Runnable, ...args: never[]): unknown {
     const result = timeout.apply(this, args);
-    return typeof result === 'number' ? result * FACTOR : result;
+    return typeof result === 'number' ? result * TIMEOUT_FACTOR : result;
   },
 });

@@ -59,8 +59,12 @@ function jobsOf(row: Row): (Row & Job)[] {
   const isWhole = wholeParts.includes(part);
   const files = row.files.filter((file) => isWhole || texts.some((t) => nameOf(file).includes(t)));
   const isUnit = suite === 'unit' || suite === 'slow';
-  const hasLowPriority = usesLowPriority && row.timers === 'simulated';
-  const job = { ...row, hasLowPriority, environment: isUnit || suite === 'e2e' ? MORE_CASES : {} };
+  const hasLowPriority = usesLowPriority && row.timers === 'low';
+  const environment = {
+    ...((isUnit || suite === 'e2e') && MORE_CASES),
+    ...(hasLowPriority && { TEST_TIMEOUT_FACTOR: '10' }),
+  };
+  const job = { ...row, hasLowPriority, environment };
   const config = configOf(suite);
   if (hasLowPriority) config.require = [...(config.require ?? []), LONG_TIMEOUTS];
   // A property test with more cases gets more time for them.

@@ -44,7 +44,7 @@ describe('the schedule of a CI run', () => {
     ]);
   });
 
-  it('runs one job with low priority beside the others, which never wait for it', async () => {
+  it('runs one job with low priority beside those with short timers, which never wait for it', async () => {
     const jobs = [job('browser', 40, 1, false), job('a', 20, 1.3), job('b', 10, 1.3)];
     expect(await startsOf(...jobs, lowPriority(25), lowPriority(6))).to.deep.equal([
       'a at 0 on 0',
@@ -52,6 +52,15 @@ describe('the schedule of a CI run', () => {
       'b at 20 on 0',
       'low 6 at 25 on 1',
       'browser at 30 on 0',
+    ]);
+  });
+
+  it('leaves a core to a job with low priority beside the jobs without short timers', async () => {
+    const others = [job('a', 20, 1, false), job('b', 15, 1, false)];
+    expect(await startsOf(...others, lowPriority(30))).to.deep.equal([
+      'low 30 at 0 on 0',
+      'a at 0 on 1',
+      'b at 20 on 1',
     ]);
   });
 

@@ -15,7 +15,9 @@ function shareOf({ elapsedSeconds, cpuSeconds, hasShortTimers }: Load): number {
   return hasShortTimers ? Math.min(1, cpuSeconds / elapsedSeconds / REAL_TIME_CORES_MAX) : 0.5;
 }
 
-function fits(next: Load, others: readonly Load[]): boolean {
+function fits(next: Load, running: readonly Load[]): boolean {
+  if (next.hasLowPriority && running.every(({ hasShortTimers }) => hasShortTimers)) return true;
+  const others = running.filter(({ hasLowPriority }) => !(next.hasShortTimers && hasLowPriority));
   return (
     others.every(({ hasShortTimers }) => hasShortTimers === next.hasShortTimers) &&
     others.reduce((sum, other) => sum + shareOf(other), shareOf(next)) <= 1
@@ -24,8 +26,8 @@ function fits(next: Load, others: readonly Load[]): boolean {
 
 /**
  * Starts the longest job that fits beside those that are running, until all have run. One job with
- * low priority runs beside any others, on the CPU time that they leave. The jobs with short timers
- * come first, because they leave the most.
+ * low priority runs beside the jobs with short timers, on the CPU time that they leave, so those jobs
+ * come first. Beside any other job it takes a core as usual, because two such jobs would starve it.
  */
 export async function schedule<Job extends Load>(
   jobs: readonly Job[],
@@ -38,13 +40,7 @@ export async function schedule<Job extends Load>(
   while (waiting.length + running.size > 0) {
     const others = [...running.values()].map(({ job }) => job);
     const worker = WORKERS.find((index) => !running.has(index));
-    const normal = others.filter(({ hasLowPriority }) => !hasLowPriority);
-    const isOnlyLowLeft = waiting.every(({ hasLowPriority }) => hasLowPriority);
-    const job = waiting.find((next) =>
-      next.hasLowPriority
-        ? normal.length === others.length || (isOnlyLowLeft && fits(next, others))
-        : fits(next, normal),
-    );
+    const job = waiting.find((next) => fits(next, others));
     if (job === undefined || worker === undefined) {
       await Promise.race([...running.values()].map(({ ended }) => ended));
     } else {

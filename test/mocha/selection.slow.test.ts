@@ -45,7 +45,7 @@ describe('the selection of tests in CI', () => {
       formatTable(extendedRows(rows, earlier), [{ name, elapsedSeconds: 7.2, cpuSeconds: 3 }]);
     const lines = measure(measure('', 'e2e/own-login'), 'model/*').trimEnd().split('\n').slice(1);
     expect(lines.filter((line) => !line.includes('\t0\t0\t'))).to.deep.equal([
-      'models\tsimulated\t8\t3\tmodel/*',
+      'models\tlow\t8\t3\tmodel/*',
       'server\tyes\t8\t3\te2e/own-login',
     ]);
   });

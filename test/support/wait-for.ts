@@ -7,6 +7,8 @@ const BUSY_POLL_MS = 250;
 const SLOW_POLL_INTERVAL_MS = 2;
 /** Shorter than Mocha's timeout, so that the failure names the wait. */
 const TIMEOUT_MS = 15_000;
+/** CI lengthens the waits of a job that it runs with low priority. */
+export const TIMEOUT_FACTOR = Number(process.env['TEST_TIMEOUT_FACTOR'] ?? 1);
 
 type Pending = undefined | false;
 
@@ -31,8 +33,9 @@ export type WaitOptions = {
 export async function waitFor<T>(
   description: string,
   poll: () => T | Pending | Promise<T | Pending>,
-  { timeoutMs = TIMEOUT_MS, pause, details }: WaitOptions = {},
+  { timeoutMs: limitMs = TIMEOUT_MS, pause, details }: WaitOptions = {},
 ): Promise<T> {
+  const timeoutMs = limitMs * TIMEOUT_FACTOR;
   const startMs = performance.now();
   const deadlineMs = startMs + timeoutMs;
   let isOver = false;
