@@ -22,8 +22,8 @@ import { tasksInTransit } from './tasks-in-transit.ts';
  * once for each subtopology that reads it.
  *
  * @param input.group The group after the current heartbeat's changes.
- * @returns The same array until the members' tasks or endpoints, the topology or its input topics change. An entry's partition lists
- *   are also reused when only other members change.
+ * @returns The same array until the members' tasks or endpoints, the topology or its input
+ *   topics change. An entry's partition lists are also reused when only other members change.
  */
 export function endpointMap(input: {
   readonly group: Group;

@@ -140,20 +140,21 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
 }
 
 /**
- * Whether a drain's current epoch should have been reconciled by now. A holder that hangs never
+ * Whether a draining member should have confirmed a revocation by now. A holder that hangs never
  * releases its tasks, so their warm-ups would fill their members for good. Its other tasks must warm
  * up too, because the Java library stops a stuck process only when all its state has been copied.
  */
 export function isHandoverOverdue({ group, transient, context }: DecisionBuilder): boolean {
   const { settings, nowMs } = context;
-  const { intermediate } = transient;
-  return (
-    group.drainMarks.size > 0 &&
-    group.state === 'Reconciling' &&
-    drainWarmupsMaxOf(settings) > settings.numWarmupReplicas &&
-    intermediate?.assignmentEpoch === group.assignmentEpoch &&
-    nowMs - intermediate.frozenAtMs > INTERVALS.response * flooredIntervalMs(settings)
-  );
+  if (group.state !== 'Reconciling' || drainWarmupsMaxOf(settings) <= settings.numWarmupReplicas)
+    return false;
+  const dueMs = INTERVALS.response * flooredIntervalMs(settings);
+  for (const memberId of group.drainMarks.keys()) {
+    if (group.members.get(memberId)?.state !== 'unrevokedTasks') continue;
+    const sinceMs = transient.members.get(memberId)?.unacknowledgedSinceMs ?? nowMs;
+    if (nowMs - sinceMs > dueMs) return true;
+  }
+  return false;
 }
 
 /** A swap is optional, so a stalled warm-up must not force it and pause a healthy task. */

@@ -68,7 +68,7 @@ describe('the warm-up slots of a drain', () => {
     fixture.drain('pA');
     expect(warmupCount(fixture)).to.equal(2);
     const counts = new Set<number>();
-    for (let second = 0; second < 100 && !counts.has(12); second++) {
+    for (let second = 0; second < 25 && !counts.has(12); second++) {
       fixture.deliver(fixture.coordinator.advance(1_000));
       fixture.heartbeat('A');
       fixture.heartbeat('B1', 'told', { with: fixture.member('B1').offsetReport(0) });
