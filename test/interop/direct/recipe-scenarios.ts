@@ -257,7 +257,7 @@ const ALREADY_REMOVED = recipe(
     await startSuccessor(app);
     await app.progresses();
     a.child.kill('SIGTERM');
-    expect(await a.drainResult(app.id)).to.contain('No stream thread in this JVM is a member');
+    expect(await a.drainResult(app.id)).to.contain('has reached no broker');
   },
 );
 

@@ -97,6 +97,7 @@ final class ConsumerRouter extends Router {
   @Override
   long runTimers(long nowMs) {
     forgetBrokerAsCoordinator(nowMs);
+    member.setCoordinatorKnown(coordinatorManager.coordinator().isPresent());
     monitor.poll();
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));

@@ -140,6 +140,8 @@ public final class DirectConsumer extends ConsumerWrapper {
 
   @Override
   public void unsubscribe() {
+    // The leave can wait for Headgate, which must not add to an earlier time without activity.
+    member.activity.record();
     isUnsubscribing.set(true);
     try {
       super.unsubscribe();

@@ -211,7 +211,8 @@ final class Drain {
   private String describeStuckMember(List<Member> members) {
     List<Member> stuck =
         members.stream()
-            .filter(member -> answers.get(member) != Answer.SAFE && member.isStuck())
+            .filter(member -> answers.get(member) != Answer.SAFE && member.state().isInGroup())
+            .filter(Member::isStuck)
             .collect(Collectors.toList());
     for (Member member : stuck) {
       if (members.stream().allMatch(this::areTasksProtected)) {
@@ -223,6 +224,16 @@ final class Drain {
         return describeStuck(member)
             + " Headgate has not accepted its heartbeats either, so it may reach no broker. Its"
             + " tasks move once this process has stopped, and may have to be restored first.";
+      }
+    }
+    // A thread without records to commit keeps polling, although it reaches no broker.
+    for (Member member : members) {
+      if (member.lookupMs() >= ThreadActivity.STUCK_MIN_MS) {
+        return "Thread "
+            + member.threadName()
+            + " has reached no broker for "
+            + member.lookupMs()
+            + " ms, so it sends no heartbeats. Its tasks move when its session ends.";
       }
     }
     return null;

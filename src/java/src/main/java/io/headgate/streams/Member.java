@@ -84,6 +84,11 @@ final class Member {
   /** Whether the member has dropped its tasks at the deadline, and has not joined again yet. */
   private boolean isRejoining;
 
+  /** Since when the consumer has been looking up the coordinator that it once had. */
+  private long lookupFromMs = NEVER;
+
+  private boolean hadCoordinator;
+
   private boolean isTransactionWaiting;
   private long silentFromMs = NEVER;
 
@@ -183,9 +188,13 @@ final class Member {
     return silentFromMs == NEVER ? -1 : monotonicMs.getAsLong() - silentFromMs;
   }
 
-  /** Whether the member is in its group, or will join again as soon as Headgate is back. */
-  synchronized boolean canDrain() {
-    return state().isInGroup() || isRejoining && state != State.CLOSED;
+  /** Whether the member is in its group, or its thread will join again once Headgate is back. */
+  boolean canDrain() {
+    return state().isInGroup() || isRejoining() && !isStuck();
+  }
+
+  private synchronized boolean isRejoining() {
+    return isRejoining && state != State.CLOSED;
   }
 
   /**
@@ -200,6 +209,21 @@ final class Member {
 
   private synchronized boolean waitsForHeadgate() {
     return state() == State.HELD || isTransactionWaiting;
+  }
+
+  synchronized void setCoordinatorKnown(boolean isKnown) {
+    if (isKnown || hadCoordinator) {
+      lookupFromMs = isKnown ? NEVER : monotonicMs.getAsLong();
+    }
+    hadCoordinator = isKnown;
+  }
+
+  /**
+   * Returns how long the consumer has lacked its coordinator, or a negative value if it has it. The
+   * router answers each lookup, but the consumer starts one only while it reaches a broker.
+   */
+  synchronized long lookupMs() {
+    return lookupFromMs == NEVER ? -1 : monotonicMs.getAsLong() - lookupFromMs;
   }
 
   /** Notes whether a request of the open transaction waits for Headgate, including its retries. */
@@ -291,7 +315,11 @@ final class Member {
     state = next;
     enteredAtMs = monotonicMs.getAsLong();
     changes++;
-    isRejoining |= next == State.FENCED;
+    if (next == State.FENCED) {
+      isRejoining = true;
+      // The thread has waited for Headgate until now.
+      activity.record();
+    }
     isTransactionWaiting &= next.isInGroup();
     updateDeadline();
   }

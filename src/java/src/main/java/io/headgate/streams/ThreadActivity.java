@@ -19,7 +19,7 @@ import java.util.function.Supplier;
  * is therefore not stuck while it keeps beginning new records.
  */
 final class ThreadActivity {
-  private static final long STUCK_MIN_MS = 40_000;
+  static final long STUCK_MIN_MS = 40_000;
   private static final long COMMIT_MARGIN_MS = 10_000;
 
   /** A record that takes longer looks like a hang. */

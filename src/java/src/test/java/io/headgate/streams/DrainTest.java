@@ -274,6 +274,33 @@ final class DrainTest extends RoutedClients {
   }
 
   @Test
+  void ignoresAThreadThatHasDroppedItsTasksAndHangs() throws Exception {
+    accept(1, 1, null);
+    member.activity.start(100, Map::of);
+    advance(SILENT_AFTER_MS + WAIT_MAX_MS);
+    assertEquals(Member.State.FENCED, member.state());
+    advance(STUCK_MS);
+    joinOther("app");
+    startCall("app");
+    Drain.asking(other).accept(withResult(DRAINING).data());
+    assertWaiting();
+    Drain.asking(other).accept(withResult(SAFE).data());
+    assertTrue(result());
+  }
+
+  @Test
+  void endsWhenAPollingThreadHasLackedItsCoordinatorForFortySeconds() throws Exception {
+    startCall("app");
+    for (int lookup = 0; lookup < 2; lookup++) {
+      member.setCoordinatorKnown(true);
+      advance(STUCK_MS - 1_000);
+      assertWaiting();
+    }
+    advance(2_000);
+    assertFalse(result());
+  }
+
+  @Test
   void endsWhenAThreadThatHasRejoinedLeaves() throws Exception {
     accept(1, 1, null);
     advance(SILENT_AFTER_MS + WAIT_MAX_MS);
