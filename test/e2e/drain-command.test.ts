@@ -136,7 +136,7 @@ describe('the drain routes and commands', () => {
       'orders-2 is draining, with 3 active tasks to go.',
       '  T (active) is warming up on orders-1-t1 (500,000 records behind).',
       '  T (active) is warming up on orders-1-t1 (500,000 records behind).',
-      '  T (active) is warming up on orders-1-t1 (500,000 records behind).',
+      '  T (active) is waiting for a warm-up slot.',
       '',
     ]);
     expect(JSON.parse(out).processes[0]).to.include({ name: 'orders-2', state: 'draining' });
