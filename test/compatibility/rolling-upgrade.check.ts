@@ -95,7 +95,7 @@ function testRollingUpgrade(this: Suite, release: Release): void {
   /** Starts a drain in each shard, unless the release has none. One of them is relayed. */
   async function startDrains(prefix: string, main: string): Promise<void> {
     if (release === 'ee3d0091') return;
-    drains = GROUP_IDS.map((id) => new RunningDrain(prefix + id, () => connectTo(FIRST)));
+    drains = GROUP_IDS.map((id) => new RunningDrain(prefix + id, () => connectTo(FIRST), 2));
     await Promise.all(drains.map((drain) => drain.start(instances.adminAddress(FIRST), main)));
   }
 

@@ -77,24 +77,29 @@ class RestoringMember extends StreamsMember {
 export class RunningDrain {
   readonly group: ScriptedGroup;
   readonly #leaving: RestoringMember;
-  readonly #staying: RestoringMember;
+  readonly #staying: readonly RestoringMember[];
   #command: HeadgateProcess | undefined;
 
-  constructor(groupId: string, connect: () => Promise<WireClient>) {
+  /** @param threads Those of `staying`. Each gets two warm-ups at a time. */
+  constructor(groupId: string, connect: () => Promise<WireClient>, threads = 1) {
     this.group = new ScriptedGroup({ port: 0, adminPort: 0 }, groupId, INTERVAL_MS);
     const options = { groupId, connect, audit: this.group.audit, intervalMs: INTERVAL_MS };
-    const member = (name: string) =>
-      new RestoringMember({ ...options, clientId: name, processId: name });
+    const member = (processId: string, thread = 0) =>
+      new RestoringMember({ ...options, clientId: `${processId}${thread || ''}`, processId });
     this.#leaving = member('leaving');
-    this.#staying = member('staying');
+    this.#staying = Array.from({ length: threads }, (_, thread) => member('staying', thread));
+  }
+
+  get #warmupCount(): number {
+    return this.#staying.flatMap(({ warmups }) => warmups).length;
   }
 
   /** Starts the members, and then `groups drain` from the entry point `main`, which keeps waiting. */
   async start(admin: string, main: string): Promise<void> {
     const { group } = this;
     await group.sharing(this.#leaving.start());
-    this.#staying.start();
-    await group.until('the second member', () => this.#staying.epoch > 0);
+    for (const member of this.#staying) member.start();
+    await group.until('the second process', () => this.#staying.every(({ epoch }) => epoch > 0));
     const args = ['groups', 'drain', group.groupId, '--client-id=leaving', `--admin=${admin}`];
     this.#command = new HeadgateProcess([...args, '--json'], [], main);
     await group.until('the drain', async () => (await this.#state(admin)) === 'draining');
@@ -104,10 +109,11 @@ export class RunningDrain {
   /** Checks that the drain still waits for warm-ups, and that no task has moved without one. */
   async expectRunning(admin: string): Promise<void> {
     await this.group.until('a state', async () => !(await this.#state(admin)).startsWith('503'));
-    const { restored } = this.#staying;
+    const restored = () => this.#staying[0]?.restored ?? 0n;
+    const before = restored();
     await this.group.until(
       'several heartbeats with warm-up tasks',
-      () => this.#staying.restored > restored + 3n && this.#staying.warmups.length > 0,
+      () => restored() > before + 3n && this.#warmupCount > 0,
     );
     expect(await this.#state(admin)).to.equal('draining');
     expect(this.#leaving.owned.toSorted()).to.deep.equal(PARTITIONS);
@@ -116,15 +122,15 @@ export class RunningDrain {
 
   /** Waits until all four tasks warm up at once. Releases up to 0.7.0 allow a drain two warm-ups. */
   expectAllWarmups(): Promise<void> {
-    const hasAll = () => this.#staying.warmups.length === PARTITIONS.length;
+    const hasAll = () => this.#warmupCount === PARTITIONS.length;
     return this.group.until('a warm-up of every task', hasAll);
   }
 
   /** Lets the warm-ups catch up, and returns what the waiting command has printed. */
   async finish(): Promise<DrainResponse> {
     const command = this.#command ?? expect.fail('The drain has not started');
-    this.#staying.restored = CHANGELOG_END;
-    await this.group.sharing(this.#staying);
+    for (const member of this.#staying) member.restored = CHANGELOG_END;
+    await this.group.sharing(...this.#staying);
     expect(await command.exited, command.err.join('\n')).to.equal(0);
     expect(this.#leaving.owned).to.deep.equal([]);
     await this.group.expectUnharmed();
@@ -132,8 +138,7 @@ export class RunningDrain {
   }
 
   async stop(): Promise<void> {
-    this.#leaving.kill();
-    this.#staying.kill();
+    for (const member of [this.#leaving, ...this.#staying]) member.kill();
     await this.#command?.kill('SIGKILL');
   }
 
