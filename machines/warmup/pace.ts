@@ -5,6 +5,7 @@
 
 import { isLagAcceptable, lagBetween, offsetsByTask } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
+import { drainWarmupsMaxOf } from '../model/settings.ts';
 import { hasTask, intersectTasks, subtractTasks, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import {
@@ -22,13 +23,19 @@ import { frozenAssignment } from './intermediate.ts';
 /**
  * Whether a member should heartbeat at the handover interval because its tasks are about to change.
  * It may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
+ *
+ * A draining holder takes part in two epochs for each round of warm-ups. At the regular interval, 24
+ * quick tasks for one thread would take two minutes. An explicit limit keeps that slower pace.
  */
 export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): boolean {
+  const { settings } = builder.context;
   const frozen = frozenAssignment(builder);
   const isListed =
     frozen !== undefined &&
     (hasPart(frozen, memberId, 'awaitingSizes') ||
       hasPart(frozen, memberId, 'takingOver') ||
+      (hasPart(frozen, memberId, 'queuedHolder') &&
+        drainWarmupsMaxOf(settings) > settings.numWarmupReplicas) ||
       frozen.refinement.nextInLine.has(memberId));
   return isListed || isAboutToTakeOver(builder, memberId);
 }

@@ -51,6 +51,21 @@ describe('the warm-up slots of a drain', () => {
     });
   }
 
+  it('give the holder the handover interval while its tasks wait for them', () => {
+    const intervals = [['B1'], SIX_THREADS].map((threads) => {
+      const fixture = scalingOut(20, threads);
+      const { coordinator } = fixture;
+      coordinator.coordinatorSettings = {
+        ...coordinator.coordinatorSettings,
+        handoverHeartbeatIntervalMs: 300,
+      };
+      fixture.drain('pA');
+      warmupCount(fixture);
+      return fixture.heartbeat('A')?.heartbeatIntervalMs;
+    });
+    expect(intervals).to.deep.equal([300, 5_000]);
+  });
+
   it('revoke no warm-up of a thread that has more, as after an upgrade', () => {
     const fixture = scalingOut(20, ['B1']);
     const { coordinator } = fixture;
