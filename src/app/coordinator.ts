@@ -257,6 +257,7 @@ async function createDeployment(
           clusterStore: storage.cluster,
           storeId: storage.storeId,
           recorder: security.recorder,
+          findClientKey: security.findClientKey,
           ownership: ha?.groups,
           directory: ha?.ownership,
           openListener: (listen, nodeId) => listeners.open(listen, nodeId),

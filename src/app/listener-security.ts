@@ -1,10 +1,16 @@
 import type { Log } from '../../actors/ports.ts';
 import { type AdminTokenSet, adminTokenFiles } from '../config/admin-token-files.ts';
+import type { Config } from '../config/config.ts';
 import type { ListenerSecurityConfig, TlsFiles } from '../config/listener-security.ts';
 import { type SecretPair, secretPairFiles } from '../config/secret-source.ts';
 import { systemClock } from '../lib/clock.ts';
 import type { SecurityMetrics, WatchedFile } from '../observe/security-metrics.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
+import {
+  clientKeyFiles,
+  clientKeyFinder,
+  type FindClientKey,
+} from '../security/client-keys/client-keys.ts';
 import { type FileSource, ReloadingFiles } from '../security/reloading-files.ts';
 import {
   createSecurityRecorder,
@@ -28,6 +34,7 @@ export type ListenerSecurity = {
   readonly adminTlsContext: TlsContext | undefined;
   readonly adminTokens: ReloadingFiles<AdminTokenSet> | undefined;
   readonly peerSecrets: ReloadingFiles<SecretPair> | undefined;
+  readonly findClientKey: FindClientKey | undefined;
   readonly tlsAcceptor: TlsAcceptor | undefined;
   readonly gate: AuthenticationGate | undefined;
   readonly usersBackend: SaslBackend | undefined;
@@ -43,7 +50,7 @@ export type Attempt = <T>(loading: Promise<T>) => Promise<T | undefined>;
  * @throws `SecurityFileError` if a file is unreadable or invalid.
  */
 export async function openListenerSecurity(
-  config: ListenerSecurityConfig,
+  { security: config, upstream }: Pick<Config, 'security' | 'upstream'>,
   metrics: SecurityMetrics,
   log: Log,
   closers: (() => Promise<void>)[],
@@ -74,7 +81,18 @@ export async function openListenerSecurity(
 
   const recorder = createSecurityRecorder(metrics, log, clock);
   const shared = { timeoutMs, recorder, clock };
+  async function openClientKeys(directory: string): Promise<FindClientKey | undefined> {
+    const keys = await open('client_keys', clientKeyFiles(directory, { clock, log }));
+    if (keys === undefined) return undefined;
+    metrics.watchExpiry(
+      'client_keys',
+      () => keys.current.firstExpiry(clock.nowMs())?.atMs ?? Number.POSITIVE_INFINITY,
+    );
+    return clientKeyFinder(directory, keys, shared);
+  }
   const context = tls && (await openCertificate('client', tls));
+  const keysDir = upstream?.clientKeysDir;
+  const findClientKey = keysDir === undefined ? undefined : await openClientKeys(keysDir);
   const users =
     sasl?.usersFile === undefined
       ? undefined
@@ -90,8 +108,11 @@ export async function openListenerSecurity(
     adminTlsContext: admin.tls && (await openCertificate('admin', admin.tls)),
     adminTokens: admin.token && (await open('admin_token', adminTokens)),
     peerSecrets: config.peerSecret && (await open('peer_secret', peerSecrets)),
+    findClientKey,
     tlsAcceptor:
-      tls && context && new TlsAcceptor({ ...shared, context, clientAuth: tls.clientAuth }),
+      tls &&
+      context &&
+      new TlsAcceptor({ ...shared, context, findClientKey, clientAuth: tls.clientAuth }),
     gate: sasl && new AuthenticationGate({ ...shared, mechanisms: sasl.mechanisms }),
     usersBackend: sasl && users && new UsersBackend(() => users.current, sasl.sessionLifetimeMs),
     aclAuthorizer: table && recordingAuthorizer(table, recorder),

@@ -86,7 +86,7 @@ export class Relay {
     const brokers = new AdvertisedBrokers(() => listeners.nodeAddresses(), clock);
     gateway.listeners.advertiseWith((nodeId, aliveIds) => brokers.choose(nodeId, aliveIds));
     this.#deps = deps;
-    this.#identity = upstreamIdentityOf(config.upstream?.security);
+    this.#identity = upstreamIdentityOf(config.upstream);
     this.#clients = new RelayedClients(this.#identity);
     this.#served = { ...brokers.handlers(), sendsProofs: () => ({}) };
     const common = {

@@ -24,14 +24,8 @@ export async function openStartupFiles(
   { metrics, log, signal, attempt = (loading) => loading }: Dependencies,
   closers: (() => Promise<void>)[],
 ): Promise<{ security: ListenerSecurity; modules: AssignorModules | undefined }> {
-  const { security: securityConfig, assignor } = config;
-  const security = await openListenerSecurity(
-    securityConfig,
-    metrics.security,
-    log,
-    closers,
-    attempt,
-  );
+  const { assignor } = config;
+  const security = await openListenerSecurity(config, metrics.security, log, closers, attempt);
   if (security.tlsContext !== undefined) warnOfUnlistedHosts(config, security.tlsContext, log);
   const modules = await attempt(
     AssignorModules.open({

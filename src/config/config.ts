@@ -24,6 +24,7 @@ import type { GatewayAddresses } from './settings/gateway.ts';
  * container's CPU quota when it counts cores.
  */
 const DEFAULT_THREADS_MAX = 4;
+const CLIENT_KEYS_DIR = 'gateway.client.keys.dir';
 const DESCRIPTION_PLUGIN = 'group.streams.topology.description.plugin.class';
 
 /** The source of a setting's value, from highest to lowest precedence. */
@@ -96,6 +97,8 @@ export type UpstreamConfig = {
   readonly lendsIdentity: boolean;
   readonly authorization: { readonly cacheMs: number; readonly isApacheKafka: boolean };
   readonly allowsSharedIdentity: boolean;
+  /** The absolute path of `gateway.client.keys.dir`. */
+  readonly clientKeysDir: string | undefined;
   readonly failFast: boolean;
   /** The addresses configured explicitly in `gateway.addresses`. */
   readonly gatewayAddresses: GatewayAddresses;
@@ -198,7 +201,7 @@ export function buildConfig(
     },
     store: { kind: values.store, dataDir: resolve(values['data.dir']), name: values['ha.name'] },
     identity: { clusterId: values['cluster.id'], nodeId: values['node.id'] },
-    upstream: buildUpstreamConfig(values, origin.upstreamSecurity),
+    upstream: buildUpstreamConfig(values, origin.upstreamSecurity, directoryOf(CLIENT_KEYS_DIR)),
     security: buildListenerSecurity(values, directoryOf, origin.secrets),
     server: {
       connectionsMax: values['connections.max'],
@@ -267,9 +270,11 @@ export function defaultAssignorThreads(cores: number): number {
 function buildUpstreamConfig(
   values: SettingValues,
   security: ClientSecurity,
+  keysBaseDir: string,
 ): UpstreamConfig | undefined {
   const bootstrapServers = values['upstream.bootstrap.servers'];
   if (bootstrapServers === undefined) return undefined;
+  const keysDir = values[CLIENT_KEYS_DIR];
   return {
     bootstrapServers,
     security,
@@ -282,6 +287,7 @@ function buildUpstreamConfig(
       isApacheKafka: values['gateway.upstream.is.apache.kafka'],
     },
     allowsSharedIdentity: values['gateway.allow.shared.identity'],
+    clientKeysDir: keysDir === undefined ? undefined : resolve(keysBaseDir, keysDir),
     failFast: values['upstream.fail.fast'],
     gatewayAddresses: values['gateway.addresses'] ?? new Map(),
     advertisedAddresses: values['gateway.advertised.addresses'] ?? new Map(),

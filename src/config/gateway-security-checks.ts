@@ -1,11 +1,34 @@
 import type { Config } from './config.ts';
+import type { SettingName } from './definitions.ts';
 
 /**
  * Checks that the upstream cluster sees each client of the gateway under the client's own identity,
- * so that the right ACLs apply. Returns a description of the problem, or undefined if there is
- * none.
+ * so that the right ACLs apply. Returns the setting at fault and a description of the problem, or
+ * undefined if there is none.
  */
-export function identityProblem({ security, upstream }: Config): string | undefined {
+export function identityProblem(
+  config: Config,
+): { readonly name: SettingName; readonly reason: string } | undefined {
+  const hasKeys = config.values['gateway.client.keys.dir'] !== undefined;
+  const reason = hasKeys ? clientKeysProblem(config) : protocolProblem(config);
+  if (reason === undefined) return undefined;
+  return { name: hasKeys ? 'gateway.client.keys.dir' : 'security.protocol', reason };
+}
+
+function clientKeysProblem({ security, upstream }: Config): string | undefined {
+  if (upstream === undefined)
+    return 'a standalone coordinator connects to no broker, and takes the principal from the certificate of the client. Remove this setting, or set upstream.bootstrap.servers.';
+  if (upstream.allowsSharedIdentity)
+    return 'client keys give each client its own rights, so they exclude a shared identity. Remove gateway.allow.shared.identity.';
+  if (security.protocol !== 'SSL' || security.tls?.clientAuth !== 'required')
+    return 'every client must present a certificate, and must not use SASL. Set security.protocol=SSL, ssl.client.auth=required and ssl.ca.location.';
+  const { protocol, nameOf } = upstream.security;
+  if (protocol !== 'SSL')
+    return `the upstream uses ${protocol}, which does not identify clients by certificate. Connect to an SSL listener of the cluster, and set ${nameOf('security.protocol')} to SSL.`;
+  return undefined;
+}
+
+function protocolProblem({ security, upstream }: Config): string | undefined {
   if (upstream === undefined) return undefined;
   const { protocol, sasl, tls } = upstream.security;
   if (sasl !== undefined && security.sasl === undefined) {
@@ -15,7 +38,7 @@ export function identityProblem({ security, upstream }: Config): string | undefi
     return `clients use ${security.protocol}, but the upstream uses ${protocol} and cannot verify their credentials. Connect to a SASL listener of the cluster with --upstream-config.`;
   }
   if (sasl === undefined && tls?.hasClientCertificate && !upstream.allowsSharedIdentity) {
-    return "every client would get the rights of Headgate's upstream certificate. Use SASL_SSL on both sides, or accept this with gateway.allow.shared.identity=true.";
+    return "every client would get the rights of Headgate's upstream certificate. Give Headgate a key for each application in gateway.client.keys.dir, use SASL_SSL on both sides, or accept this with gateway.allow.shared.identity=true.";
   }
   return undefined;
 }

@@ -114,11 +114,10 @@ export function resolveConfig(input: ConfigInput): {
       readAtStartup: (path) => startupFiles.get(path) ?? readFileSync(path),
     }),
   });
-  const reason = opensPorts ? identityProblem(config) : undefined;
-  if (reason !== undefined) {
-    const { key = 'security.protocol', location = 'default' } =
-      entries.get('security.protocol') ?? {};
-    throw new ConfigError([{ key, location, actual: null, reason }]);
+  const problem = opensPorts ? identityProblem(config) : undefined;
+  if (problem !== undefined) {
+    const { key = problem.name, location = 'default' } = entries.get(problem.name) ?? {};
+    throw new ConfigError([{ key, location, actual: null, reason: problem.reason }]);
   }
   const warnings = [
     ...ignoredSettingWarnings([...ignored.values()]),

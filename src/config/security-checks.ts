@@ -147,7 +147,8 @@ const CLIENT_CERTIFICATES = {
 };
 const AUTHORIZATION = {
   protection: 'authorization',
-  remedy: 'Set acl.file in standalone mode, or a SASL security.protocol in gateway mode.',
+  remedy:
+    'Set acl.file in standalone mode. In gateway mode, set a SASL security.protocol or gateway.client.keys.dir.',
 };
 const PRINCIPAL_MAPPING = {
   protection: 'principal mapping',
@@ -162,8 +163,9 @@ function missingProtection(
   ignored: IgnoredEntries,
 ): Protection | undefined {
   const hasAcls = values['acl.file'] !== undefined;
+  const identifiesClients = usesSasl(values) || values['gateway.client.keys.dir'] !== undefined;
   if (name === 'authorizer.class.name')
-    return hasAcls || (isGateway(values) && usesSasl(values)) ? undefined : AUTHORIZATION;
+    return hasAcls || (isGateway(values) && identifiesClients) ? undefined : AUTHORIZATION;
   // A DENY rule for a mapped name would never match.
   if (/(ssl\.principal\.mapping\.rules|principal\.builder\.class)$/.test(name))
     return hasAcls && !/^DEFAULT$|\.DEFAULTKAFKAPRINCIPALBUILDER$/.test(value)

@@ -20,6 +20,7 @@ import type { OffsetSource } from '../lag/ports.ts';
 import { UpstreamOffsets } from '../lag/upstream-offsets.ts';
 import { KeyedLocks } from '../lib/keyed-locks.ts';
 import { TimeSlicer } from '../lib/time-slicer.ts';
+import type { FindClientKey } from '../security/client-keys/client-keys.ts';
 import type { SecurityRecorder } from '../security/security-recorder.ts';
 import type { ListenerInfo, VersionTable } from '../server/dispatch.ts';
 import type { Stages } from '../server/pipeline.ts';
@@ -64,6 +65,8 @@ export type GatewayDependencies = Pick<MigrationsDependencies, 'settings'> & {
   /** A getter, because the coordinator is constructed after the gateway. */
   readonly coordinator: () => GroupCoordinator;
   readonly recorder: Pick<SecurityRecorder, 'denied'>;
+  /** Present if the cluster identifies each client by a client key. */
+  readonly findClientKey?: FindClientKey | undefined;
   readonly addressBook: AddressBook;
   readonly clusterStore: ClusterStore;
   readonly openListener: OpenListener;
@@ -127,18 +130,18 @@ export interface Gateway {
 
 /** Creates a gateway. It performs no I/O until {@link Gateway.ready} is called. */
 export function createGateway(deps: GatewayDependencies): Gateway {
-  const { config, upstreamConfig, coordinator, ownership, clock } = deps;
+  const { config, upstreamConfig, coordinator, ownership, findClientKey, clock } = deps;
   const { streamsEnabled } = config;
   const usesSasl = config.security.sasl !== undefined;
   const { connected, monitor } = createClusterAccess(deps);
   const { pool, clusterMap, listeners, upstream } = connected;
   const apiVersions = new GatewayApiVersions({ ...connected, usesSasl, streamsEnabled });
-  const forwarder = new Forwarder(connected);
+  const forwarder = new Forwarder({ ...connected, findClientKey });
   const { topics, topicCreator, security } = createTopicAccess(
     deps,
     connected,
     forwarder,
-    usesSasl,
+    usesSasl || findClientKey !== undefined,
   );
   const changelogs = new UpstreamChangelogs(connected);
   const groups = createUpstreamGroups(deps, connected, () => monitor.isReachable);
@@ -272,7 +275,7 @@ function createTopicAccess(
   deps: GatewayDependencies,
   { pool, clusterMap, listeners, upstream, ...common }: Connected,
   forwarder: Forwarder,
-  usesSasl: boolean,
+  identifiesClients: boolean,
 ): { topics: UpstreamTopics; topicCreator: TopicCreator; security: GatewaySecurity | undefined } {
   const { upstreamConfig, coordinator, ownership } = deps;
   const topics = new UpstreamTopics({
@@ -288,14 +291,14 @@ function createTopicAccess(
     exists: (name) => topics.view().topic(name) !== undefined,
     timeoutMs: CREATE_TOPICS_TIMEOUT_MS,
   });
-  // Without SASL, an instance still authorizes the clients of other instances that use it.
+  // An instance that does not identify its own clients still authorizes those of other instances.
   const security =
-    usesSasl || ownership !== undefined
+    identifiesClients || ownership !== undefined
       ? createGatewaySecurity({
           ...common,
           ...upstreamConfig.authorization,
           recorder: deps.recorder,
-          trustsOwnClients: !usesSasl,
+          trustsOwnClients: !identifiesClients,
           forwarder,
           shared: topicCreator,
           onFinished: () => topics.refresh(),

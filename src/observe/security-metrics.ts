@@ -10,11 +10,17 @@ import { addGauge } from './gauges.ts';
 type Reloading = { readonly isStale: boolean };
 type Certificate = Reloading & { readonly current: { readonly expiresAtMs: number } };
 
-export type WatchedFile = 'users' | 'acls' | 'admin_token' | 'peer_secret' | 'upstream_credentials';
+export type WatchedFile =
+  | 'users'
+  | 'acls'
+  | 'admin_token'
+  | 'peer_secret'
+  | 'upstream_credentials'
+  | 'client_keys';
 
 export type SecurityMetrics = SecurityRecorder & {
   watchCertificate(port: PortKind, certificate: Certificate): void;
-  watchExpiry(port: 'upstream', expiresAtMs: () => number): void;
+  watchExpiry(port: 'upstream' | 'client_keys', expiresAtMs: () => number): void;
   watchFile(name: WatchedFile, file: Reloading): void;
   watchDifferingPeers(count: () => number): void;
 };

@@ -20,6 +20,11 @@ export type FileSource<T> = {
   /** Text files that are always read. Messages name the first. */
   readonly paths?: readonly string[];
   /**
+   * Present if the first path is a directory. Returns its listing, which takes the place of that
+   * path's contents, so that an added or removed file is a change.
+   */
+  readonly list?: () => Promise<Buffer>;
+  /**
    * Receives the text of each path. Further files must be opened with `read`, so that they are
    * watched too. Error messages must not quote secrets. Returning `previous` reports no change.
    */
@@ -63,10 +68,13 @@ export class ReloadingFiles<T> {
   static async open<T>(
     source: FileSource<T>,
     dependencies: ReloadDependencies,
-    read?: ReadFile,
+    read: ReadFile = readFileSync,
   ): Promise<ReloadingFiles<T>> {
     try {
-      return new ReloadingFiles(source, read).poll(dependencies);
+      const listing = await source.list?.();
+      const readFirst: ReadFile = (path) =>
+        listing !== undefined && path === source.paths?.[0] ? listing : read(path);
+      return new ReloadingFiles(source, readFirst).poll(dependencies);
     } catch (cause) {
       const name = [source.subject, ...(source.paths?.slice(0, 1) ?? [])].join(' ');
       throw new SecurityFileError(`Cannot load ${name}: ${errorMessage(cause)}`, { cause });
@@ -94,7 +102,7 @@ export class ReloadingFiles<T> {
 
   /** Follows the files in the background until {@link close} is called. */
   poll({ clock, log }: ReloadDependencies): this {
-    const { paths, subject } = this.#source;
+    const { paths, subject, list } = this.#source;
     let lastRead = this.#attempted;
     let retryAtMs = 0;
     let warned: { readonly reason: string; readonly untilMs: number } | undefined;
@@ -113,7 +121,10 @@ export class ReloadingFiles<T> {
     };
     const schedule = (delayMs: number): void => {
       const check = async (): Promise<void> => {
-        const contents = new Map(await Promise.all([...this.#attempted].map(readAgain)));
+        const reading = [...this.#attempted].map((file) =>
+          readAgain(file, file[0] === paths?.[0] ? list : undefined),
+        );
+        const contents = new Map(await Promise.all(reading));
         if (this.#cancelPoll !== cancel) return;
         const isSettled = isDeepStrictEqual(contents, lastRead);
         lastRead = contents;
@@ -207,8 +218,12 @@ function isStream(stats: Stats): boolean {
   return !stats.isFile() && !stats.isDirectory();
 }
 
-async function readAgain([path, known]: FileContent): Promise<FileContent> {
+async function readAgain(
+  [path, known]: FileContent,
+  list: FileSource<unknown>['list'],
+): Promise<FileContent> {
   try {
+    if (list !== undefined) return [path, await list()];
     return [path, isStream(await stat(path)) ? known : await readFile(path)];
   } catch (error) {
     return [path, describeReadError(error)];

@@ -8,6 +8,8 @@ export type Session = {
   readonly generation: number;
   /** The wall-clock time by which the client must re-authenticate, if there is one. */
   readonly expiresAtMs?: number;
+  /** The names in the client's verified certificate, if they select a client key. They are not relayed. */
+  readonly certificateNames?: string;
 };
 
 export const ANONYMOUS_SESSION: Session = { principal: ANONYMOUS, generation: 0 };

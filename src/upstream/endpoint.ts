@@ -9,6 +9,8 @@ import { VERSION } from '../lib/version.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type { ClientSecurity } from '../security/client/client-security.ts';
 import { findSecurityError, isLoginFailure, TlsError } from '../security/client/errors.ts';
+import type { ClientKey } from '../security/client-keys/key-table.ts';
+import { presentingKey } from '../security/client-keys/presenting-key.ts';
 import { type ConnectionOptions, UpstreamConnection } from './connection.ts';
 import { UpstreamError } from './upstream-error.ts';
 
@@ -51,6 +53,10 @@ const BACK_OFF = { firstMs: 100, maxMs: 5_000 };
  *
  * A client that logs in by itself does not depend on Headgate's login. Without the shared
  * connection, the cluster id is verified on the client's connection once it has logged in.
+ *
+ * A failed connection with a client key does not count against the address. One wrong key would
+ * otherwise make the broker count as unreachable, which suspends the takeovers of all groups.
+ * Headgate then connects with its own certificate, and that attempt counts.
  */
 export class Endpoint {
   readonly address: HostPort;
@@ -68,10 +74,13 @@ export class Endpoint {
   #connectFailures = 0;
   #wereLatestRejected = false;
   readonly #warnings: Pick<Log, 'warn'>;
+  readonly #keyWarnings: Pick<Log, 'warn'>;
   readonly #ownConnections = new Set<UpstreamConnection>();
   readonly #clientConnections = new Set<UpstreamConnection>();
   #shared: UpstreamConnection | undefined;
   #connecting: Promise<UpstreamConnection> | undefined;
+  /** Resolves to whether Headgate can connect with its own certificate. Set while it tries. */
+  #ownAttempt: Promise<boolean> | undefined;
   #backOff: { failures: number; retryAtMs: number; error: UpstreamError } | undefined;
   /** The id that the broker last reported, if it is that of another cluster. */
   #foreignClusterId: string | undefined;
@@ -80,6 +89,7 @@ export class Endpoint {
     this.address = { host: address.host, port: address.port };
     this.#deps = deps;
     this.#warnings = rateLimitedWarnings(deps.log, deps.clock);
+    this.#keyWarnings = rateLimitedWarnings(deps.log, deps.clock);
   }
 
   /** Whether the latest attempt to use this address failed or was slow. */
@@ -118,18 +128,20 @@ export class Endpoint {
   }
 
   /** Opens a connection for a client, even during a back-off: clients pace their own retries. */
-  async openForClient(software: Software): Promise<UpstreamConnection> {
+  async openForClient(software: Software, key?: ClientKey): Promise<UpstreamConnection> {
     const { signal } = this.#attempts;
     const isVerified = await this.#verifyForClient();
     signal.throwIfAborted();
-    return this.#open(this.#clientConnections, {
+    const { security } = this.#deps;
+    const options: Partial<ConnectionOptions> = {
       inFlightMax: CLIENT_IN_FLIGHT_MAX,
       software: software.name === '' ? OWN_OPTIONS.software : software,
       waitsWhenThrottled: false,
       checkClusterId: isVerified ? undefined : (clusterId) => this.checkClusterId(clusterId),
       // The client logs in by itself. With Headgate's login, it would have Headgate's rights.
-      security: { ...this.#deps.security, sasl: undefined },
-    });
+      security: key === undefined ? { ...security, sasl: undefined } : presentingKey(security, key),
+    };
+    return this.#open(this.#clientConnections, options, key);
   }
 
   /** Closes all connections and throws if the broker has reported another cluster's id. */
@@ -269,6 +281,7 @@ export class Endpoint {
   async #open(
     registry: Set<UpstreamConnection>,
     overrides: Partial<ConnectionOptions> = {},
+    key?: ClientKey,
   ): Promise<UpstreamConnection> {
     const { clock, security, onHealthChange } = this.#deps;
     const { signal } = this.#deps.signal.aborted ? this.#deps : this.#attempts;
@@ -285,6 +298,10 @@ export class Endpoint {
         this.#pendingAttempts -= 1;
         // An aborted attempt says nothing about the broker or the credentials.
         if (signal.aborted) throw new UpstreamError('unreachable', errorMessage(signal.reason));
+        if (key !== undefined) {
+          void this.#warnIfKeyIsRejected(key, error);
+          throw error;
+        }
         if (isLoginFailure(error)) markReached();
         else {
           this.#connectFailures += 1;
@@ -302,6 +319,23 @@ export class Endpoint {
     registry.add(connection);
     connection.onClose(() => registry.delete(connection));
     return connection;
+  }
+
+  async #warnIfKeyIsRejected({ names, file }: ClientKey, error: unknown): Promise<void> {
+    this.#ownAttempt ??= this.#openOwn()
+      .then((connection) => connection.close())
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => {
+        this.#ownAttempt = undefined;
+      });
+    if (!(await this.#ownAttempt)) return;
+    this.#keyWarnings.warn(
+      { ...this.address, subject: names, file, reason: errorMessage(error) },
+      "Cannot connect with a client key, although Headgate's own certificate works. Check that the broker trusts the key's issuer.",
+    );
   }
 }
 

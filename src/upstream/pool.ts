@@ -5,6 +5,7 @@ import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { type ClientSecurity, PLAINTEXT } from '../security/client/client-security.ts';
 import { findSecurityError } from '../security/client/errors.ts';
+import type { ClientKey } from '../security/client-keys/key-table.ts';
 import type { ResponseOf } from '../wire/apis.ts';
 import type { BrokerVersions } from './broker-versions.ts';
 import type { ClusterMap } from './cluster-map.ts';
@@ -199,11 +200,18 @@ export class UpstreamPool {
   /**
    * Opens a connection for one client, to any broker if `nodeId` is undefined. The caller must close
    * it.
+   *
+   * @param key Replaces Headgate's own certificate. A broker may reject the key, and may delay its
+   * rejection, so such an attempt does not make the broker suspect.
    */
-  async openForClient(nodeId: number | undefined, software: Software): Promise<UpstreamConnection> {
-    const open = (endpoint: Endpoint) => endpoint.openForClient(software);
+  async openForClient(
+    nodeId: number | undefined,
+    software: Software,
+    key?: ClientKey,
+  ): Promise<UpstreamConnection> {
+    const open = (endpoint: Endpoint) => endpoint.openForClient(software, key);
     if (nodeId === undefined)
-      return this.#firstToSucceed(this.#candidates(), open, closeConnection);
+      return this.#firstToSucceed(this.#candidates(), open, closeConnection, key === undefined);
     // After a restart, stored listeners accept clients before the broker list has been fetched.
     if (this.#deps.clusterMap.node(nodeId) === undefined) await this.refresh();
     await this.#rejectIfLeft(nodeId);
@@ -293,9 +301,10 @@ export class UpstreamPool {
     candidates: readonly Endpoint[],
     work: (endpoint: Endpoint) => Promise<T>,
     discard?: (result: T) => void,
+    blamesBroker = true,
   ): Promise<T> {
-    const onSlow = (endpoint: Endpoint): void => {
-      endpoint.isSuspect = true;
+    const suspect = (endpoint: Endpoint): void => {
+      if (blamesBroker) endpoint.isSuspect = true;
     };
     const attempt = async (endpoint: Endpoint): Promise<T> => {
       try {
@@ -303,11 +312,11 @@ export class UpstreamPool {
         endpoint.isSuspect = false;
         return result;
       } catch (error) {
-        endpoint.isSuspect = true;
+        suspect(endpoint);
         throw error;
       }
     };
-    return hedge(candidates, { clock: this.#deps.clock, attempt, onSlow, discard }).catch(
+    return hedge(candidates, { clock: this.#deps.clock, attempt, onSlow: suspect, discard }).catch(
       (cause: AggregateError) => {
         // A security failure usually repeats at every broker, and matters more than the others.
         const securityFailure = cause.errors.find(findSecurityError);

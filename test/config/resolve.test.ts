@@ -268,6 +268,7 @@ describe('resolveConfig()', () => {
       failFast: false,
       authorization: { cacheMs: 30_000, isApacheKafka: false },
       allowsSharedIdentity: false,
+      clientKeysDir: undefined,
       gatewayAddresses: new Map(),
       advertisedAddresses: new Map(),
       portBase: undefined,

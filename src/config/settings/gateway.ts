@@ -1,6 +1,6 @@
 import { formatHostPort, type HostPort, parseHostPort } from '../../lib/host-port.ts';
 import { flag, int, optional, splitList } from '../setting.ts';
-import { INT_MAX, integerRange, ms, port } from './value-rules.ts';
+import { file, INT_MAX, integerRange, ms, port } from './value-rules.ts';
 
 /** Allows a trailing comma, as Kafka clients do in `bootstrap.servers`. */
 function splitAddresses(text: string): readonly string[] {
@@ -128,9 +128,13 @@ export const gatewaySettings = {
     {},
     "Whether the upstream brokers run Apache Kafka, which checks ACLs before it checks a group's coordinator. Any broker can then authorize a group request. Do not set it for other systems, where it could admit unauthorized clients.",
   ),
+  'gateway.client.keys.dir': optional(
+    { ...file, allowed: 'a directory path' },
+    "The directory with a PEM certificate and private key for each application, on a cluster that identifies clients by certificate. The gateway connects each client to the brokers with the key that matches the client's certificate, so the client keeps its own rights. It is reloaded when it changes.",
+  ),
   'gateway.allow.shared.identity': flag(
     false,
     {},
-    "Allows an upstream listener that identifies clients only by certificate. Every client of the gateway then has the rights of Headgate's certificate.",
+    "Allows an upstream listener that identifies clients only by certificate. Every client of the gateway then has the rights of Headgate's certificate, including those on Headgate's store.",
   ),
 } as const;

@@ -1,4 +1,5 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
+import type { FindClientKey } from '../../security/client-keys/client-keys.ts';
 import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { BrokerVersions } from '../../upstream/broker-versions.ts';
 import type { UpstreamConnection } from '../../upstream/connection.ts';
@@ -38,6 +39,7 @@ export type ReservedConnection = {
 
 export type ClientLinkDependencies = {
   readonly pool: UpstreamPool;
+  readonly findClientKey?: FindClientKey | undefined;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -73,6 +75,7 @@ const COMMIT_KEYS: readonly number[] = [apis.OffsetCommit.key, apis.TxnOffsetCom
 export class DirectLink implements ClientLink {
   private readonly client: IncomingConnection;
   private readonly pool: UpstreamPool;
+  private readonly findClientKey: FindClientKey | undefined;
   private readonly clock: Clock;
   private lastUsedMs = 0;
   private upstream: UpstreamConnection | undefined;
@@ -87,6 +90,7 @@ export class DirectLink implements ClientLink {
   constructor(client: IncomingConnection, deps: ClientLinkDependencies) {
     this.client = client;
     this.pool = deps.pool;
+    this.findClientKey = deps.findClientKey;
     this.clock = deps.clock;
     client.onClose(() => this.scheduleEnd());
   }
@@ -210,16 +214,35 @@ export class DirectLink implements ClientLink {
   }
 
   private async connect(): Promise<UpstreamConnection> {
-    const { client, pool } = this;
-    const { nodeId } = client.listener;
-    const upstream = await pool.openForClient(
-      nodeId === 'bootstrap' ? undefined : nodeId,
-      client.software,
-    );
+    const { client, pool, findClientKey } = this;
+    const nodeId = client.listener.nodeId === 'bootstrap' ? undefined : client.listener.nodeId;
+    const upstream = await (findClientKey === undefined
+      ? pool.openForClient(nodeId, client.software)
+      : this.connectWithKey(nodeId, findClientKey));
     this.upstream = upstream;
     upstream.onClose(() => this.handleUpstreamClose(upstream));
     if (client.isClosed) this.scheduleEnd();
     return upstream;
+  }
+
+  /**
+   * Looks the key up for each connection, because it may have been renewed or removed. A failure
+   * disconnects the client, as a failed SASL login does. None of its requests can be authorized here,
+   * and another broker or instance may accept it.
+   */
+  private async connectWithKey(
+    nodeId: number | undefined,
+    findClientKey: FindClientKey,
+  ): Promise<UpstreamConnection> {
+    const { client, pool } = this;
+    try {
+      const key = findClientKey(client.session, client.clientHost);
+      if (key === undefined) throw new UpstreamError('unreachable', 'The client has no valid key');
+      return await pool.openForClient(nodeId, client.software, key);
+    } catch (error) {
+      client.closeSoon('The upstream connection could not be opened with a client key');
+      throw error;
+    }
   }
 
   /** Defers the close so that requests that were waiting for the connection are sent first. */

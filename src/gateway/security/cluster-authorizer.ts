@@ -22,8 +22,8 @@ export type ClusterAuthorizerDependencies = {
   /** `gateway.upstream.is.apache.kafka`. */
   readonly isApacheKafka: boolean;
   /**
-   * True on an instance without SASL, whose own clients have Headgate's identity. It checks only
-   * relayed clients that have another identity.
+   * True on an instance with neither SASL nor client keys, whose own clients have Headgate's
+   * identity. It checks only relayed clients that have another identity.
    */
   readonly trustsOwnClients?: boolean;
   readonly recorder: Pick<SecurityRecorder, 'denied'>;

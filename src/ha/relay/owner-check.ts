@@ -20,8 +20,8 @@ const TRIAL_CLIENT: ClientDescription = {
 };
 
 /**
- * Finds out whether a shard owner checks the rights of SASL clients. An instance of an earlier
- * release does not if it runs without SASL, and it does not publish its security settings.
+ * Finds out whether a shard owner checks clients that have their own rights. An instance of an
+ * earlier release does not if it runs without SASL, and it does not publish its security settings.
  *
  * The check relays a request that needs a right but involves no group, for a client that does not
  * exist. It passes if the owner sends the probe for that right. Nothing reaches the cluster.
@@ -37,7 +37,7 @@ export class OwnerCheck {
     if (await result) return;
     throw new PeerError(
       'incompatible',
-      'The owner runs an earlier release without SASL, and would not check the rights of this client. Upgrade that instance, or restart it with SASL.',
+      'The owner runs an earlier release without SASL, and would not check the rights of this client. Upgrade that instance, or restart it with SASL if the other instances use SASL.',
     );
   }
 

@@ -6,7 +6,7 @@ import type { PeerChannel, PeerHandlers } from '../peer/peer-channel.ts';
 import type { Result } from '../peer/protocol.ts';
 import { callTimeoutMs } from './call-timeout.ts';
 import { OwnerCheck, TRIAL_CONNECTION_ID } from './owner-check.ts';
-import { describeClient, type UpstreamIdentity } from './remote-connection.ts';
+import { describeClient, isPerClient, type UpstreamIdentity } from './remote-connection.ts';
 import { remoteLinkHandlers } from './remote-link.ts';
 
 type RelayedClient = {
@@ -55,7 +55,7 @@ export class RelayedClients {
     { connection, frame, apiKey }: IncomingRequest,
     shards: readonly number[],
   ): Promise<Result<'relay'>> {
-    if (this.#identity === 'sasl') await this.#ownerCheck.require(channel);
+    if (isPerClient(this.#identity)) await this.#ownerCheck.require(channel);
     const { id: connectionId, session } = connection;
     const relayed = this.#clients.get(connectionId) ?? this.#add(connection);
     const client =

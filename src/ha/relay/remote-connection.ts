@@ -1,22 +1,31 @@
 import { Fifo } from '../../../actors/runtime/fifo.ts';
-import type { ClientSecurity } from '../../security/client/client-security.ts';
+import type { UpstreamConfig } from '../../config/config.ts';
 import type { Session } from '../../security/session.ts';
 import type { IncomingConnection, ListenerInfo } from '../../server/dispatch.ts';
 import type { Params } from '../peer/protocol.ts';
 
 export type ClientDescription = NonNullable<Params<'relay'>['client']>;
 
-/** Who an instance's clients are to the cluster: themselves, Headgate's certificate or nobody. */
-export type UpstreamIdentity = 'sasl' | 'certificate' | 'anonymous';
+/**
+ * Who an instance's clients are to the cluster: themselves, by a login or a client key, or else
+ * Headgate's certificate or nobody.
+ */
+export type UpstreamIdentity = 'sasl' | 'client-key' | 'certificate' | 'anonymous';
 
 const BOOTSTRAP_NODE_ID = -1;
 const NO_EXPIRY = -1;
 /** Remote connections count downwards, so that their ids differ from those of local ones. */
 let lastId = 0;
 
-export function upstreamIdentityOf(upstream: ClientSecurity | undefined): UpstreamIdentity {
-  if (upstream?.sasl !== undefined) return 'sasl';
-  return upstream?.tls?.hasClientCertificate ? 'certificate' : 'anonymous';
+export function upstreamIdentityOf(upstream: UpstreamConfig | undefined): UpstreamIdentity {
+  if (upstream?.security.sasl !== undefined) return 'sasl';
+  if (upstream?.clientKeysDir !== undefined) return 'client-key';
+  return upstream?.security.tls?.hasClientCertificate ? 'certificate' : 'anonymous';
+}
+
+/** Whether each client has its own rights, which the owner of its group must then check. */
+export function isPerClient(identity: UpstreamIdentity): boolean {
+  return identity === 'sasl' || identity === 'client-key';
 }
 
 /** An earlier release reports no identity, so only the session tells whether it uses SASL. */
@@ -25,7 +34,7 @@ function differsFrom(
   { session, upstreamIdentity }: ClientDescription,
 ): boolean {
   if (session.generation > 0) return own !== 'sasl';
-  return own === 'sasl' || (upstreamIdentity !== '' && upstreamIdentity !== own);
+  return upstreamIdentity === '' ? isPerClient(own) : upstreamIdentity !== own || own === 'sasl';
 }
 
 export function describeClient(

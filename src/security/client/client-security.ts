@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContext } from 'node:tls';
+import type { Identity } from '../keystore/read-store.ts';
 import type { ReadFile, ReloadingFiles } from '../reloading-files.ts';
 import { SCRAM_MECHANISMS } from '../scram.ts';
 
@@ -32,6 +33,8 @@ export type ClientSecurity = {
 export type ClientTls = {
   /** Returns the current keys and trusted certificates. `warn` reports a failed reload. */
   readonly context: (warn?: (message: string) => void) => SecureContext;
+  /** Like `context`, but with another key and certificate. Throws if OpenSSL rejects them. */
+  readonly contextWith: (identity: Identity) => SecureContext;
   readonly clientCertificate: () => X509Certificate | undefined;
   readonly hasClientCertificate: boolean;
   readonly hasTrustStore: boolean;

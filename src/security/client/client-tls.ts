@@ -1,8 +1,13 @@
 import { readFileSync } from 'node:fs';
-import { createSecureContext, getCiphers, type SecureContextOptions } from 'node:tls';
+import {
+  createSecureContext,
+  getCiphers,
+  type SecureContext,
+  type SecureContextOptions,
+} from 'node:tls';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { describeReadError } from '../../lib/file-errors.ts';
-import { readKeyStore, readTrustStore } from '../keystore/read-store.ts';
+import { type Identity, readKeyStore, readTrustStore } from '../keystore/read-store.ts';
 import { KeyStoreError } from '../keystore/store-contents.ts';
 import type { ClientProperties, ClientTls } from './client-security.ts';
 import { PropertyError } from './errors.ts';
@@ -36,14 +41,24 @@ export function createClientTls(properties: ClientProperties): ClientTls {
     ca: trusted?.map(String),
     // Java trusts every certificate in a trust store, and not only self-signed ones.
     allowPartialTrustChain: trusted !== undefined,
-    key: identity?.key.export({ type: 'pkcs8', format: 'pem' }),
-    cert: identity?.chain.join(''),
   };
+  const createContext = (presented: Identity | undefined): SecureContext =>
+    createSecureContext({
+      ...options,
+      key: presented?.key.export({ type: 'pkcs8', format: 'pem' }),
+      cert: presented?.chain.join(''),
+    });
+  const otherContexts = new WeakMap<Identity, SecureContext>();
   try {
-    const context = createSecureContext(options);
+    const context = createContext(identity);
     const certificate = identity?.chain[0];
     return {
       context: () => context,
+      contextWith(other) {
+        const otherContext = otherContexts.get(other) ?? createContext(other);
+        otherContexts.set(other, otherContext);
+        return otherContext;
+      },
       clientCertificate: () => certificate,
       hasClientCertificate: certificate !== undefined,
       hasTrustStore: trusted !== undefined,

@@ -64,6 +64,7 @@ function followTls(files: ReloadingFiles<ClientSecurity>, first: ClientTls): Cli
       files.refresh(warn);
       return current().context();
     },
+    contextWith: (identity) => current().contextWith(identity),
     clientCertificate: () => current().clientCertificate(),
   };
 }

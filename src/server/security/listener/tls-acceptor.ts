@@ -4,6 +4,8 @@ import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock } from '../../../../actors/ports.ts';
 import type { ClientAuth } from '../../../config/listener-security.ts';
 import { clientHost } from '../../../lib/client-host.ts';
+import { certificateNames, subjectOf } from '../../../security/certificate-names.ts';
+import type { FindClientKey } from '../../../security/client-keys/client-keys.ts';
 import type { FailureReason, SecurityRecorder } from '../../../security/security-recorder.ts';
 import { ANONYMOUS_SESSION, type Session } from '../../../security/session.ts';
 import type { TlsContext } from './tls-context.ts';
@@ -12,6 +14,8 @@ import { describeRejectedCertificate, describeTlsFailure } from './tls-failure.t
 export type TlsAcceptorOptions = {
   readonly context: TlsContext;
   readonly clientAuth: ClientAuth;
+  /** If this is set, only a client with a client key is accepted. */
+  readonly findClientKey?: FindClientKey | undefined;
   readonly timeoutMs: number;
   readonly recorder: SecurityRecorder;
   readonly clock: Clock;
@@ -86,7 +90,19 @@ export class TlsAcceptor {
     if (succeed === undefined) socket.destroy();
     else if (certificate === undefined) succeed(socket, ANONYMOUS_SESSION);
     else if (!socket.authorized) this.#fail(socket, 'tls', describeRejectedCertificate(socket));
-    else succeed(socket, { principal: principalOf(certificate), generation: 0 });
+    else this.#admit(socket, certificate, succeed);
+  }
+
+  #admit(socket: TLSSocket, certificate: X509Certificate, succeed: OnSecure): void {
+    const { findClientKey } = this.#options;
+    const session: Session = {
+      principal: `User:${subjectOf(certificate)}`,
+      generation: 0,
+      ...(findClientKey && { certificateNames: certificateNames(certificate) }),
+    };
+    if (findClientKey && !findClientKey(session, clientHost(socket.remoteAddress)))
+      socket.destroy();
+    else succeed(socket, session);
   }
 
   /** Closes the socket. A failure without a detail is not recorded. */
@@ -107,9 +123,4 @@ function connectionKey({
 }: Socket): string | undefined {
   if (remoteAddress === undefined) return undefined;
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
-}
-
-/** Formats the subject as Kafka does (RFC 2253). Node.js escapes the values, but lists them in reverse. */
-function principalOf({ subject = '' }: X509Certificate): string {
-  return `User:${subject.split('\n').reverse().join(',').replaceAll(' + ', '+')}`;
 }

@@ -1,0 +1,69 @@
+/**
+ * A broker identifies a TLS client by the certificate of its connection, which a gateway cannot pass
+ * on. The operator therefore gives the gateway a client key for each application: a certificate with
+ * the application's names, and its private key. The gateway opens a client's upstream connection with
+ * the key that matches the client's certificate, so the cluster decides its rights as it does with SASL.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../../actors/ports.ts';
+import { describeReadError } from '../../lib/file-errors.ts';
+import type { FileSource, ReloadDependencies } from '../reloading-files.ts';
+import type { SecurityRecorder } from '../security-recorder.ts';
+import type { Session } from '../session.ts';
+import { listKeyFiles } from './key-files.ts';
+import { type ClientKey, KeyTable } from './key-table.ts';
+
+/** Returns a client's key. If it has none, records the failure, and the caller must disconnect it. */
+export type FindClientKey = (session: Session, clientHost: string) => ClientKey | undefined;
+
+export function clientKeyFiles(
+  directory: string,
+  { clock, log }: ReloadDependencies,
+): FileSource<KeyTable> {
+  return {
+    subject: 'the client keys',
+    paths: [directory],
+    async list(): Promise<Buffer> {
+      const paths = await listKeyFiles(directory).catch((cause: NodeJS.ErrnoException) => {
+        const isMissing = cause.code === 'ENOENT' || cause.code === 'ENOTDIR';
+        const reason = isMissing ? 'no such directory' : describeReadError(cause);
+        const remedy = 'Set gateway.client.keys.dir to a directory that Headgate can read.';
+        throw new Error(`${reason}. ${remedy}`, { cause });
+      });
+      return Buffer.from(JSON.stringify(paths));
+    },
+    parse([listing = '[]'], read, previous): KeyTable {
+      const nowMs = clock.nowMs();
+      const table = new KeyTable(JSON.parse(listing) as string[], read, nowMs, previous);
+      for (const problem of table.problems) {
+        if (!previous?.problems.some((known) => isDeepStrictEqual(known, problem)))
+          log.warn(problem, 'Cannot use a file among the client keys');
+      }
+      const first = table.firstExpiry(nowMs);
+      const expiry = first && { subject: first.names, time: new Date(first.atMs).toISOString() };
+      log.info({ directory, subjects: table.subjectCount, firstExpiry: expiry }, 'Client keys');
+      return table;
+    },
+  };
+}
+
+export function clientKeyFinder(
+  directory: string,
+  table: { readonly current: KeyTable },
+  { clock, recorder }: { readonly clock: Clock; readonly recorder: SecurityRecorder },
+): FindClientKey {
+  return ({ principal, certificateNames = '' }, client) => {
+    const key = table.current.find(certificateNames, clock.nowMs());
+    if (key !== undefined) return key;
+    const detail = `${directory} has no valid client key for the certificate ${certificateNames}. Add a PEM certificate with the same subject and alternative names, and its private key.`;
+    recorder.authenticationFailed({
+      port: 'client',
+      reason: 'credentials',
+      client,
+      principal,
+      detail,
+    });
+    return undefined;
+  };
+}
