@@ -98,6 +98,10 @@ final class ConsumerRouter extends Router {
   long runTimers(long nowMs) {
     forgetBrokerAsCoordinator(nowMs);
     member.setCoordinatorKnown(coordinatorManager.coordinator().isPresent());
+    if (isUnsubscribing.getAsBoolean() && heartbeatsInFlight > 0) {
+      // The thread waits for Headgate to answer its leave, for up to request.timeout.ms.
+      member.activity.record();
+    }
     monitor.poll();
     monitor.addresses.poll(
         nowMs, (builder, callback) -> broker.add(newRequest(builder, nowMs, callback)));

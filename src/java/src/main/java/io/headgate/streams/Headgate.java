@@ -87,7 +87,7 @@ public final class Headgate {
    * interval plus 10 s if that is longer, and has begun no record for 10 s. It ends the wait once
    * Headgate reports that each remaining task is stateless, small or has a caught-up replica, or
    * once Headgate has been silent to it for 15 s. A thread that waits for Headgate in a commit is
-   * not stuck.
+   * not stuck. A thread that keeps polling ends the wait once it has reached no broker for 40 s.
    *
    * <p>If SIGTERM has started a drain of the application, this call returns the result of that
    * drain.

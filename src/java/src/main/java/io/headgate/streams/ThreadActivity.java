@@ -44,6 +44,7 @@ final class ThreadActivity {
   private Supplier<Map<?, Long>> currentOffsets = Map::of;
   private Map<?, Long> sampledOffsets = Map.of();
   private long busyUntilMs = Long.MIN_VALUE;
+  private long resultExpiresAtMs = Long.MIN_VALUE;
 
   /** The sample that has been requested and not yet compared, or null. */
   private CompletableFuture<Map<?, Long>> sample;
@@ -93,8 +94,11 @@ final class ThreadActivity {
       requestedAtMs = nowMs;
     }
     if (!sample.isDone()) {
-      return nowMs - requestedAtMs < RECORD_MAX_MS;
+      // A recent result stands meanwhile, or a stuck thread would seem busy at every other call.
+      return nowMs
+          < (requestedAtMs < resultExpiresAtMs ? busyUntilMs : requestedAtMs + RECORD_MAX_MS);
     }
+    resultExpiresAtMs = nowMs + RECORD_MAX_MS;
     Map<?, Long> offsets = sample.exceptionally(failure -> sampledOffsets).join();
     sample = null;
     if (!offsets.equals(sampledOffsets)) {

@@ -288,6 +288,51 @@ final class DrainTest extends RoutedClients {
     assertTrue(result());
   }
 
+  /** One thread has been inactive for a poll longer, so its samples are one call ahead. */
+  @Test
+  void endsWhenTwoThreadsHaveDroppedTheirTasksAndHang() {
+    other.attach("app", () -> {});
+    other.sending(heartbeat(0).build().data()).accept(accepted(1, null).data());
+    Drain.register(other);
+    accept(1, 1, null);
+    Supplier<Map<?, Long>> offsets =
+        () -> {
+          org.apache.kafka.common.utils.Utils.sleep(1);
+          return Map.of();
+        };
+    for (Member each : List.of(member, other)) {
+      each.activity.start(100, offsets);
+    }
+    for (int ms : List.of(SILENT_AFTER_MS + 1_000, WAIT_MAX_MS)) {
+      advance(ms);
+      other.state();
+    }
+    assertEquals(Member.State.FENCED, member.state());
+    assertEquals(Member.State.FENCED, other.state());
+    advance(STUCK_MS);
+    other.isStuck();
+    org.apache.kafka.common.utils.Utils.sleep(100);
+    String reason = new Drain("app").await(Duration.ofSeconds(2));
+    assertTrue(reason.startsWith("No stream thread"), reason);
+  }
+
+  /** With request.timeout.ms=60000, the leave of a fenced thread blocks unsubscribe for 60 s. */
+  @Test
+  void outlastsAnOutageInWhichTheLeaveWaitsForHeadgate() throws Exception {
+    accept(1, 1, null);
+    member.activity.start(100, Map::of);
+    startCall("app");
+    advance(SILENT_AFTER_MS + WAIT_MAX_MS);
+    assertEquals(Member.State.FENCED, member.state());
+    isUnsubscribing = true;
+    member.activity.record();
+    send(consumer, heartbeat(-1));
+    for (int waitedMs = 0; waitedMs < STUCK_MS + 5_000; waitedMs += 1_000) {
+      advance(1_000);
+    }
+    assertWaiting();
+  }
+
   @Test
   void endsWhenAPollingThreadHasLackedItsCoordinatorForFortySeconds() throws Exception {
     startCall("app");

@@ -52,6 +52,23 @@ final class ThreadActivityTest {
   }
 
   @Test
+  void staysStuckWhileTheNextSampleIsTaken() {
+    List<Runnable> requested = new ArrayList<>();
+    ThreadActivity hung = new ThreadActivity(() -> nowMs, requested::add);
+    hung.start(100, Map::of);
+    nowMs += 50_000;
+    hung.isStuck();
+    List<Boolean> results = new ArrayList<>();
+    for (int poll = 0; poll < 4; poll++) {
+      requested.forEach(Runnable::run);
+      requested.clear();
+      nowMs += 20;
+      results.add(hung.isStuck());
+    }
+    assertEquals(List.of(true, true, true, true), results);
+  }
+
+  @Test
   void isNeverStuckBeforeTheFirstPollOrWithoutPeriodicCommits() {
     assertFalse(activity.isStuck());
     activity.start(Long.MAX_VALUE, Map::of);
