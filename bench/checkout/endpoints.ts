@@ -141,7 +141,9 @@ async function rollOut(deployment: Deployment, instanceCount: number, replacemen
       fetch(url, { method: 'POST', headers, body }),
       sleep(REPLACEMENT_MS - 1_000),
     ]);
-    if (!response.ok) throw new Error(`The drain failed: ${await response.text()}`);
+    // Status 503 means that the drain has started, and is not complete yet.
+    if (!response.ok && response.status !== 503)
+      throw new Error(`The drain failed: ${await response.text()}`);
     for (const member of old.members) member.leave();
   }
   const seconds = (performance.now() - startMs) / 1000;
