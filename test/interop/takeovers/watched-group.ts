@@ -38,7 +38,7 @@ const WAIT = { timeoutMs: 120_000, pause: () => sleep(500) };
 /** A text in each error that Kafka's client can throw on a removed thread. */
 const DEATHS = {
   pollWithoutSubscription: EXCEPTIONS.pollWithoutSubscription.quote,
-  offsetsOfRemovedMember: 'UnknownMemberIdException',
+  offsetsOfRemovedMember: EXCEPTIONS.offsetsOfRemovedMember.quote,
 };
 
 export type GroupKind = {
