@@ -14,7 +14,10 @@ import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
-import { QUERY_HEARTBEAT_INTERVAL_MS, RESTORING_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
+import {
+  BYSTANDER_HEARTBEAT_INTERVAL_MS,
+  RESTORING_HEARTBEAT_INTERVAL_MS,
+} from '../model/timing.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
 import type { HeartbeatResponse, Status } from '../state/commands.ts';
 import type { DeferredHeartbeat } from '../state/decision.ts';
@@ -27,6 +30,7 @@ import { requestInternalTopics } from '../topology/topology-status.ts';
 import { invalidateRefinement } from '../warmup/cached-refinement.ts';
 import { intermediateTarget, isIntermediateKnown } from '../warmup/intermediate.ts';
 import {
+  drainsInRounds,
   expectsTasksSoon,
   handoverIntervalOf,
   isRestoring,
@@ -173,7 +177,9 @@ function chooseInterval(
   const shortIntervalMs = isHandingOver
     ? handoverIntervalOf(builder, member)
     : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
-  const wantedMs = onShortInterval ? shortIntervalMs : queryIntervalMs(builder, member, statuses);
+  const wantedMs = onShortInterval
+    ? shortIntervalMs
+    : bystanderIntervalMs(builder, member, statuses);
   return { intervalMs: Math.min(wantedMs, heartbeatIntervalMs), onShortInterval, isAwaited };
 }
 
@@ -181,27 +187,30 @@ function chooseInterval(
 const FAST_ENDPOINTS_MAX = 1_000;
 
 /**
- * Returns the longest heartbeat interval for a member that serves interactive queries, or infinity
- * if it needs none. It learns of other members' moves only from a response, and sends queries to the
- * former owner until then. It does not count toward `handover.members.max`, which leaves the short
- * interval to the members of those moves, and it slows down while they exhaust that limit.
+ * Returns the longest heartbeat interval for a member while the tasks of others move, or infinity if
+ * it needs none. A member that serves interactive queries learns of those moves only from a response,
+ * and sends queries to the former owner until then. Any member delays a drain that takes several rounds.
+ *
+ * The member does not count toward `handover.members.max`, which leaves the short interval to the
+ * members of those moves, and it slows down while they exhaust that limit.
  */
-function queryIntervalMs(
-  { group, context }: DecisionBuilder,
+function bystanderIntervalMs(
+  builder: DecisionBuilder,
   member: Member,
   statuses: readonly Status[],
 ): number {
+  const { group, context } = builder;
   const { handoverHeartbeatIntervalMs } = context.coordinator;
   const followsMoves =
-    member.userEndpoint !== null &&
     group.offTarget.size > 0 &&
+    (member.userEndpoint !== null || drainsInRounds(builder)) &&
     group.endpointCount <= FAST_ENDPOINTS_MAX &&
     handoverHeartbeatIntervalMs > 0 &&
     context.mayShortenInterval &&
     context.behaviour.warmups &&
     allowsProgress(statuses);
   return followsMoves
-    ? Math.max(handoverHeartbeatIntervalMs, QUERY_HEARTBEAT_INTERVAL_MS)
+    ? Math.max(handoverHeartbeatIntervalMs, BYSTANDER_HEARTBEAT_INTERVAL_MS)
     : Number.POSITIVE_INFINITY;
 }
 

@@ -140,16 +140,17 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
 }
 
 /**
- * Whether a draining member should have confirmed a revocation by now. A holder that hangs never
- * releases its tasks, so their warm-ups would fill their members for good. Its other tasks must warm
- * up too, because the Java library stops a stuck process only when all its state has been copied.
+ * Whether a drain is under way, and any member should have confirmed a revocation by now. A member
+ * that hangs holds up every later handover, so caught-up warm-ups would fill their members for good.
+ * The other draining tasks must warm up too, because the Java library stops a stuck process only
+ * when all its state has been copied.
  */
 export function isHandoverOverdue({ group, transient, context }: DecisionBuilder): boolean {
   const { settings, nowMs } = context;
-  if (group.state !== 'Reconciling' || drainWarmupsMaxOf(settings) <= settings.numWarmupReplicas)
-    return false;
+  if (group.state !== 'Reconciling' || group.drainMarks.size === 0) return false;
+  if (drainWarmupsMaxOf(settings) <= settings.numWarmupReplicas) return false;
   const dueMs = INTERVALS.response * flooredIntervalMs(settings);
-  for (const memberId of group.drainMarks.keys()) {
+  for (const memberId of group.offTarget.keys()) {
     if (group.members.get(memberId)?.state !== 'unrevokedTasks') continue;
     const sinceMs = transient.members.get(memberId)?.unacknowledgedSinceMs ?? nowMs;
     if (nowMs - sinceMs > dueMs) return true;

@@ -163,12 +163,15 @@ function isMoveOutdated(builder: DecisionBuilder, memberId: string): boolean {
 function canStartWarmup(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder)?.refinement;
   if (frozen === undefined) return false;
-  if (!frozen.nextInLine.has(memberId) && !isHandoverOverdue(builder)) return false;
+  const before = frozen.slices.get(memberId)?.warmup ?? NO_TASKS;
+  // An overdue handover makes room only on members with warm-ups. The others must not compute a plan.
+  const mayHaveRoom =
+    frozen.nextInLine.has(memberId) || (before.length > 0 && isHandoverOverdue(builder));
+  if (!mayHaveRoom) return false;
   const { drainMarks, holders } = builder.group;
   const { settings } = builder.context;
   const slots = drainMarks.size > 0 ? drainWarmupsMaxOf(settings) : settings.numWarmupReplicas;
   if (holders.warmup.size >= slots) return false;
-  const before = frozen.slices.get(memberId)?.warmup ?? NO_TASKS;
   const after = currentRefinement(builder).slices.get(memberId)?.warmup ?? NO_TASKS;
   return subtractTasks(after, before).length > 0;
 }

@@ -23,21 +23,29 @@ import { frozenAssignment } from './intermediate.ts';
 /**
  * Whether a member should heartbeat at the handover interval because its tasks are about to change.
  * It may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
- *
- * A draining holder takes part in two epochs for each round of warm-ups. At the regular interval, 24
- * quick tasks for one thread would take two minutes. An explicit limit keeps that slower pace.
  */
 export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): boolean {
-  const { settings } = builder.context;
   const frozen = frozenAssignment(builder);
   const isListed =
     frozen !== undefined &&
     (hasPart(frozen, memberId, 'awaitingSizes') ||
       hasPart(frozen, memberId, 'takingOver') ||
-      (hasPart(frozen, memberId, 'queuedHolder') &&
-        drainWarmupsMaxOf(settings) > settings.numWarmupReplicas) ||
+      (hasPart(frozen, memberId, 'queuedHolder') && drainsInRounds(builder)) ||
       frozen.refinement.nextInLine.has(memberId));
   return isListed || isAboutToTakeOver(builder, memberId);
+}
+
+/**
+ * Whether a draining task waits for a warm-up slot. Each round of warm-ups takes two epochs, and
+ * each epoch waits for a heartbeat of every member. At the regular interval, 24 quick tasks for one
+ * thread would take two minutes. An explicit limit keeps that slower pace.
+ */
+export function drainsInRounds(builder: DecisionBuilder): boolean {
+  const { settings } = builder.context;
+  return (
+    (frozenAssignment(builder)?.partCounts.queuedHolder ?? 0) > 0 &&
+    drainWarmupsMaxOf(settings) > settings.numWarmupReplicas
+  );
 }
 
 /** A member that waits for a running task (a receiver) heartbeats this many times per handover interval. */

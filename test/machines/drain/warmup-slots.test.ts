@@ -51,7 +51,7 @@ describe('the warm-up slots of a drain', () => {
     });
   }
 
-  it('give the holder the handover interval while its tasks wait for them', () => {
+  it('shorten the intervals of the holder and of other members while its tasks wait for them', () => {
     const intervals = [['B1'], SIX_THREADS].map((threads) => {
       const fixture = scalingOut(20, threads);
       const { coordinator } = fixture;
@@ -59,11 +59,15 @@ describe('the warm-up slots of a drain', () => {
         ...coordinator.coordinatorSettings,
         handoverHeartbeatIntervalMs: 300,
       };
-      fixture.drain('pA');
+      fixture.join('C');
+      fixture.drain('pA', 'pC');
       warmupCount(fixture);
-      return fixture.heartbeat('A')?.heartbeatIntervalMs;
+      return ['A', 'C'].map((name) => fixture.heartbeat(name)?.heartbeatIntervalMs);
     });
-    expect(intervals).to.deep.equal([300, 5_000]);
+    expect(intervals).to.deep.equal([
+      [300, 1_000],
+      [5_000, 5_000],
+    ]);
   });
 
   it('revoke no warm-up of a thread that has more, as after an upgrade', () => {
