@@ -30,7 +30,7 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
     frozen !== undefined &&
     (hasPart(frozen, memberId, 'awaitingSizes') ||
       hasPart(frozen, memberId, 'takingOver') ||
-      (hasPart(frozen, memberId, 'queuedHolder') && drainsInRounds(builder)) ||
+      (hasPart(frozen, memberId, 'queuedInDrain') && drainsInRounds(builder)) ||
       frozen.refinement.nextInLine.has(memberId));
   return isListed || isAboutToTakeOver(builder, memberId);
 }
@@ -43,7 +43,7 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
 export function drainsInRounds(builder: DecisionBuilder): boolean {
   const { settings } = builder.context;
   return (
-    (frozenAssignment(builder)?.partCounts.queuedHolder ?? 0) > 0 &&
+    (frozenAssignment(builder)?.partCounts.queuedInDrain ?? 0) > 0 &&
     drainWarmupsMaxOf(settings) > settings.numWarmupReplicas
   );
 }

@@ -51,7 +51,7 @@ describe('the warm-up slots of a drain', () => {
     });
   }
 
-  it('shorten the intervals of the holder and of other members while its tasks wait for them', () => {
+  it('shorten the intervals of all members while draining tasks wait for them', () => {
     const intervals = [['B1'], SIX_THREADS].map((threads) => {
       const fixture = scalingOut(20, threads);
       const { coordinator } = fixture;
@@ -62,11 +62,11 @@ describe('the warm-up slots of a drain', () => {
       fixture.join('C');
       fixture.drain('pA', 'pC');
       warmupCount(fixture);
-      return ['A', 'C'].map((name) => fixture.heartbeat(name)?.heartbeatIntervalMs);
+      return ['A', 'B1', 'C'].map((name) => fixture.heartbeat(name)?.heartbeatIntervalMs);
     });
     expect(intervals).to.deep.equal([
-      [300, 1_000],
-      [5_000, 5_000],
+      [300, 300, 1_000],
+      [5_000, 1_000, 5_000],
     ]);
   });
 
