@@ -37,3 +37,41 @@ describe("the combination of a gateway's client and upstream protocols", () => {
     ).not.to.throw();
   });
 });
+
+describe('gateway.client.keys.dir', () => {
+  const WITH_KEYS = {
+    'gateway.client.keys.dir': 'keys',
+    'security.protocol': 'SSL',
+    'ssl.certificate.location': 'tls.crt',
+    'ssl.key.location': 'tls.key',
+    'ssl.client.auth': 'required',
+    'ssl.ca.location': 'ca.crt',
+    'upstream.security.protocol': 'SSL',
+  };
+
+  it("starts at the properties file, and satisfies a broker's authorizer.class.name", () => {
+    const text = 'gateway.client.keys.dir=keys\nauthorizer.class.name=StandardAuthorizer';
+    const { 'gateway.client.keys.dir': _, ...flags } = WITH_KEYS;
+    const { config } = resolveConfig({
+      properties: { file: '/etc/headgate/server.properties', text },
+      flags: { ...flags, 'upstream.bootstrap.servers': '127.0.0.1:9093' },
+    });
+    expect(config.upstream?.clientKeysDir).to.equal('/etc/headgate/keys');
+  });
+
+  const excluded = [
+    [{ 'upstream.bootstrap.servers': '' }, 'set upstream.bootstrap.servers'],
+    [{ 'gateway.allow.shared.identity': 'true' }, 'Remove gateway.allow.shared.identity'],
+    [{ 'ssl.client.auth': 'requested' }, 'ssl.client.auth=required'],
+    [{ 'security.protocol': 'SASL_SSL' }, 'Set security.protocol=SSL'],
+    [{ 'upstream.security.protocol': 'PLAINTEXT' }, 'set upstream.security.protocol to SSL'],
+  ] as const;
+  for (const [flags, remedy] of excluded) {
+    it(`is refused with ${Object.entries(flags)[0]?.join('=')}`, () => {
+      expect(resolving({ ...WITH_KEYS, ...flags }))
+        .to.throw(remedy)
+        .with.property('message')
+        .that.includes('gateway.client.keys.dir');
+    });
+  }
+});

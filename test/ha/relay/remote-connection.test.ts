@@ -6,7 +6,7 @@ import {
 } from '../../../src/ha/relay/remote-connection.ts';
 import { FakeConnection } from '../../support/server/incoming.ts';
 
-const IDENTITIES: readonly UpstreamIdentity[] = ['sasl', 'certificate', 'anonymous'];
+const IDENTITIES: readonly UpstreamIdentity[] = ['sasl', 'client-key', 'certificate', 'anonymous'];
 
 /** Returns the identities of the owners that treat a client of this receiver as different. */
 function differingOwners(receiver: UpstreamIdentity, isEarlierRelease = false) {
@@ -25,9 +25,10 @@ describe('RemoteConnection', () => {
 
   it('tells only by the session whether an earlier release uses SASL', () => {
     expect(IDENTITIES.map((receiver) => differingOwners(receiver, true))).to.deep.equal([
-      ['certificate', 'anonymous'],
-      ['sasl'],
-      ['sasl'],
+      ['client-key', 'certificate', 'anonymous'],
+      ['sasl', 'client-key'],
+      ['sasl', 'client-key'],
+      ['sasl', 'client-key'],
     ]);
   });
 });

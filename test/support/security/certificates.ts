@@ -15,7 +15,7 @@ import { join } from 'node:path';
 export type TestIdentity = { readonly cert: string; readonly key: string };
 
 export type CertificateOptions = {
-  /** Host names and IPv4 addresses. Defaults to localhost and 127.0.0.1. */
+  /** Host names, IPv4 addresses and URIs. Defaults to localhost and 127.0.0.1. */
   readonly hosts?: readonly string[];
   /** The validity period in days from now. Defaults to [-1, 30]. */
   readonly validDays?: readonly [number, number];
@@ -41,6 +41,7 @@ const TAG = {
   sequence: 0x30,
   set: 0x31,
   dnsName: 0x82,
+  uri: 0x86,
   ipAddress: 0x87,
   version: 0xa0,
   extensions: 0xa3,
@@ -104,7 +105,7 @@ function altNames(hosts: readonly string[] = ['localhost', '127.0.0.1']): Buffer
   const names = hosts.map((host) =>
     isIPv4(host)
       ? der(TAG.ipAddress, host.split('.').map(Number))
-      : der(TAG.dnsName, Buffer.from(host)),
+      : der(host.includes('://') ? TAG.uri : TAG.dnsName, Buffer.from(host)),
   );
   return extension(OID.altNames, ...names);
 }
