@@ -5,6 +5,7 @@ import { GROUP_APIS } from '../../../src/server/api-traits.ts';
 import { encodeRecordBatches } from '../../../src/wire/record-batch.ts';
 import { DirectApplication, EXACTLY_ONCE } from '../../support/direct/direct-application.ts';
 import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
+import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
 import type { TestIdentity } from '../../support/security/certificates.ts';
 import {
@@ -167,6 +168,21 @@ describe('a gateway with a client key for each application, and default settings
       'nothing StreamsGroupHeartbeat': 'GROUP_AUTHORIZATION_FAILED',
     });
     expect(actual).to.deep.equal(expected);
+  });
+
+  it("passes the manual's check with Kafka's tool", async () => {
+    const tools = new KafkaTools();
+    const describeAs = async (name: string) => {
+      const args = ['--bootstrap-server', single.bootstrap, '--describe', '--group', 'payments'];
+      const login = ['--command-config', site.properties(identityOf(name))];
+      return (await tools.run('kafka-streams-groups', [...args, '--state', ...login])).output;
+    };
+    try {
+      expect(await describeAs('payments')).to.include('Stable');
+      expect(await describeAs('orders')).to.include('GroupAuthorizationException');
+    } finally {
+      await tools.close();
+    }
   });
 
   it('serves a client only while its key is present, and closes no open connection', async () => {

@@ -1,7 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect } from 'node:net';
-import { pipeline } from 'node:stream';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { inspect } from 'node:util';
 import { expect } from 'chai';
@@ -49,7 +48,9 @@ describe('upstream connections with a client key', () => {
     server = createServer({ ...authority.issue('broker'), ...options }, (socket) => {
       sockets.push({ name: socket.getPeerCertificate().subject.CN, socket });
       if (!socket.authorized) return;
-      pipeline(socket, connect(cluster.broker(1).port, '127.0.0.1'), socket, () => undefined);
+      const upstream = connect(cluster.broker(1).port, '127.0.0.1');
+      for (const side of [socket, upstream]) side.on('error', () => undefined);
+      socket.pipe(upstream).pipe(socket);
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const own = authority.issue('headgate');
