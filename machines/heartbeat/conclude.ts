@@ -185,6 +185,8 @@ function chooseInterval(
 
 /** Each member gets a map of all endpoints, so the cost of a move grows with their square. */
 const FAST_ENDPOINTS_MAX = 1_000;
+/** In a larger group, a faster drain is not worth five times as many heartbeats. */
+const FAST_BYSTANDERS_MAX = 1_000;
 
 /**
  * Returns the longest heartbeat interval for a member while the tasks of others move, or infinity if
@@ -203,8 +205,9 @@ function bystanderIntervalMs(
   const { handoverHeartbeatIntervalMs } = context.coordinator;
   const followsMoves =
     group.offTarget.size > 0 &&
-    (member.userEndpoint !== null || drainsInRounds(builder)) &&
-    group.endpointCount <= FAST_ENDPOINTS_MAX &&
+    (member.userEndpoint === null
+      ? group.members.size <= FAST_BYSTANDERS_MAX && drainsInRounds(builder)
+      : group.endpointCount <= FAST_ENDPOINTS_MAX) &&
     handoverHeartbeatIntervalMs > 0 &&
     context.mayShortenInterval &&
     context.behaviour.warmups &&

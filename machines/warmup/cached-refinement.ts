@@ -150,8 +150,8 @@ export function isHandoverOverdue({ group, transient, context }: DecisionBuilder
   if (group.state !== 'Reconciling' || group.drainMarks.size === 0) return false;
   if (drainWarmupsMaxOf(settings) <= settings.numWarmupReplicas) return false;
   const dueMs = INTERVALS.response * flooredIntervalMs(settings);
-  for (const memberId of group.offTarget.keys()) {
-    if (group.members.get(memberId)?.state !== 'unrevokedTasks') continue;
+  for (const { memberId, state } of group.members.values()) {
+    if (state !== 'unrevokedTasks') continue;
     const sinceMs = transient.members.get(memberId)?.unacknowledgedSinceMs ?? nowMs;
     if (nowMs - sinceMs > dueMs) return true;
   }

@@ -43,4 +43,16 @@ describe('an overdue handover', () => {
     const { active = [], warmup = [] } = fixture.group.members.get('B')?.assigned ?? {};
     expect(countTasks(active) + countTasks(warmup)).to.equal(6);
   });
+
+  it('copies the state of another draining member while a hung holder revokes its last tasks', () => {
+    const fixture = new DrainFixture({ topology: 'T', in: 4, settings }).start('A', 'C');
+    fixture.join('B');
+    fixture.drain('pA');
+    fixture.drain('pC');
+    fixture.runWithLag(19_000, 'A', 'B', 'C');
+    runHung(fixture, 55, 'A', 'C');
+    expect(fixture.group.members.get('A')?.state).to.equal('unrevokedTasks');
+    const { active = [], warmup = [] } = fixture.group.members.get('B')?.assigned ?? {};
+    expect(countTasks(active) + countTasks(warmup)).to.equal(4);
+  });
 });
