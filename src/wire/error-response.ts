@@ -1,4 +1,5 @@
 import type { ApiName, RequestOf, ResponseInput } from './apis.ts';
+import { MIN_VERSION_WITH_NULL_PROTOCOL } from './messages/join-group.ts';
 import {
   OFFSET_FETCH_GROUP_ERROR_SINCE,
   OFFSET_FETCH_GROUPS_SINCE,
@@ -21,7 +22,10 @@ const NO_OFFSET = -1n;
 const BUILDERS = defineBuilders({
   StreamsGroupHeartbeat: atTopLevel,
   StreamsGroupTopologyDescriptionUpdate: atTopLevel,
-  JoinGroup: atTopLevel,
+  JoinGroup: ({ apiVersion }, error) => ({
+    ...error,
+    protocolName: apiVersion >= MIN_VERSION_WITH_NULL_PROTOCOL ? null : '',
+  }),
   SyncGroup: atTopLevel,
   Heartbeat: atTopLevel,
   LeaveGroup: atTopLevel,

@@ -55,7 +55,8 @@ describe('errorResponse()', () => {
     expect(topics(2)).to.deep.equal([]);
   });
 
-  it('gives JoinGroup an empty protocol name, which every version can encode', () => {
-    expect(rejected('JoinGroup', 9, {}).protocolName).to.equal('');
+  it('gives JoinGroup a null protocol name as Kafka does, or an empty one if its version has no null', () => {
+    const names = [6, 7].map((version) => rejected('JoinGroup', version, {}).protocolName);
+    expect(names).to.deep.equal(['', null]);
   });
 });

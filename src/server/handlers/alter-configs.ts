@@ -106,7 +106,9 @@ async function alterAll<R extends ResourceId>(
       kind,
       name,
     });
-    if (authorizationError !== undefined) return { error: authorizationError, message: null };
+    // A broker checks its own configs before the controller does, and sends no message.
+    if (authorizationError !== undefined)
+      return kind === 'broker' ? { ...authorizationError, message: null } : authorizationError;
     if (kind === 'group' && name === '') return emptyGroupId();
     const store = configs[kind];
     if (store.describe(name) === undefined) return unknownResource(kind, name);

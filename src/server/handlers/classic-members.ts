@@ -12,13 +12,14 @@ import type { RequestOf } from '../../wire/apis.ts';
 import { encodeAssignment } from '../../wire/classic-streams/assignment.ts';
 import { decodeSubscription } from '../../wire/classic-streams/subscription.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
+import { MIN_VERSION_WITH_NULL_PROTOCOL } from '../../wire/messages/join-group.ts';
 import { WireError } from '../../wire/wire-error.ts';
 import type { ApiHandler, ApiHandlers } from '../api-handler.ts';
 import type { IncomingRequest } from '../dispatch.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { hideMatches, withTopicVerdict } from './classic-topic-rights.ts';
 import { lendRights } from './hidden-topics.ts';
-import { MIN_VERSION_WITH_BATCH_LEAVE, MIN_VERSION_WITH_NULL_PROTOCOL } from './other-groups.ts';
+import { MIN_VERSION_WITH_BATCH_LEAVE } from './other-groups.ts';
 
 type Dependencies = Pick<HandlerDependencies, 'coordinator' | 'authorizer' | 'visiblePatterns'>;
 

@@ -1,7 +1,6 @@
 /** Resource types, errors and authorization shared by the config handlers. */
 
 import { CLUSTER_RESOURCE } from '../../security/authorize.ts';
-import type { WireErrorName } from '../../wire/errors.ts';
 import type { ConfigStore, Outcome } from '../ports.ts';
 import type { Authorizer, Requester } from '../security/authorizer.ts';
 
@@ -41,11 +40,12 @@ export function unknownResource(kind: ConfigKind, name: string): Outcome {
     : { error: 'INVALID_REQUEST', message: `Cannot find ${kind} "${name}"` };
 }
 
+/** The messages are Kafka's. */
 const AUTHORIZATION_ERRORS = {
-  topic: 'TOPIC_AUTHORIZATION_FAILED',
-  broker: 'CLUSTER_AUTHORIZATION_FAILED',
-  group: 'GROUP_AUTHORIZATION_FAILED',
-} as const satisfies Record<ConfigKind, WireErrorName>;
+  topic: { error: 'TOPIC_AUTHORIZATION_FAILED', message: 'Topic authorization failed.' },
+  broker: { error: 'CLUSTER_AUTHORIZATION_FAILED', message: 'Cluster authorization failed.' },
+  group: { error: 'GROUP_AUTHORIZATION_FAILED', message: 'Group authorization failed.' },
+} as const satisfies Record<ConfigKind, Outcome>;
 
 /** Returns the authorization error for an operation, or undefined if it is allowed. */
 export function authorizeConfigAccess(
@@ -53,7 +53,7 @@ export function authorizeConfigAccess(
   connection: Requester,
   operation: 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS',
   resource: { readonly kind: ConfigKind; readonly name: string },
-): WireErrorName | undefined {
+): Outcome | undefined {
   const { kind, name } = resource;
   const isAllowed =
     kind === 'broker'

@@ -86,8 +86,7 @@ export function handleDescribeConfigs({
       kind,
       name,
     });
-    if (authorizationError !== undefined)
-      return errorResult(requested, { error: authorizationError, message: null });
+    if (authorizationError !== undefined) return errorResult(requested, authorizationError);
     if (kind === 'group' && name === '') return errorResult(requested, emptyGroupId());
     const entries = configs[kind].describe(name);
     if (entries === undefined) return errorResult(requested, unknownResource(kind, name));

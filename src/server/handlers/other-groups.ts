@@ -2,6 +2,7 @@
 
 import type { ResponseInput } from '../../wire/apis.ts';
 import { errorCode, type WireErrorName } from '../../wire/errors.ts';
+import { MIN_VERSION_WITH_NULL_PROTOCOL } from '../../wire/messages/join-group.ts';
 import type { ApiHandler } from '../api-handler.ts';
 import type { HandlerDependencies } from '../handler-dependencies.ts';
 import { logOncePerClient } from '../log-once-per-client.ts';
@@ -15,8 +16,6 @@ const UNSUPPORTED_GROUP_MESSAGE =
   'Rejected a member: classic, consumer and share groups require --upstream';
 /** From this version, LeaveGroup lists several members and each gets its own error code. */
 export const MIN_VERSION_WITH_BATCH_LEAVE = 3;
-/** From this version, a rejected JoinGroup has a null protocol name instead of an empty one. */
-export const MIN_VERSION_WITH_NULL_PROTOCOL = 7;
 /** From this version, SyncGroup must include the protocol type and name. */
 const MIN_VERSION_WITH_SYNC_PROTOCOL = 5;
 

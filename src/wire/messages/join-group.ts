@@ -1,5 +1,8 @@
 import { array, bool, bytes, i16, i32, message, str, struct } from '../schema.ts';
 
+/** From this version, a rejected JoinGroup has a null protocol name instead of an empty one. */
+export const MIN_VERSION_WITH_NULL_PROTOCOL = 7;
+
 /** Schema of the JoinGroup request (API key 11). */
 export const joinGroupRequest = message(
   { versions: [0, 9], flexibleSince: 6 },
