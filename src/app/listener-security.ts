@@ -84,6 +84,11 @@ export async function openListenerSecurity(
   async function openClientKeys(directory: string): Promise<FindClientKey | undefined> {
     const keys = await open('client_keys', clientKeyFiles(directory, { clock, log }));
     if (keys === undefined) return undefined;
+    metrics.watchFile('client_keys', {
+      get isStale() {
+        return keys.isStale || keys.current.isStale(clock.nowMs());
+      },
+    });
     metrics.watchExpiry(
       'client_keys',
       () => keys.current.firstExpiry(clock.nowMs())?.atMs ?? Number.POSITIVE_INFINITY,

@@ -27,6 +27,8 @@ export type EndpointDependencies = {
   readonly onHealthChange?: () => void;
 };
 
+type BackOff = { readonly failures: number; readonly retryAtMs: number; readonly error: unknown };
+
 const OWN_OPTIONS = {
   clientId: 'headgate',
   software: { name: 'headgate', version: VERSION },
@@ -56,7 +58,8 @@ const BACK_OFF = { firstMs: 100, maxMs: 5_000 };
  *
  * A failed connection with a client key does not count against the address. One wrong key would
  * otherwise make the broker count as unreachable, which suspends the takeovers of all groups.
- * Headgate then connects with its own certificate, and that attempt counts.
+ * Headgate then connects with its own certificate, and that attempt counts. If it succeeds, the key
+ * backs off, because its client's retries could use up the broker's quota of new connections.
  */
 export class Endpoint {
   readonly address: HostPort;
@@ -81,7 +84,8 @@ export class Endpoint {
   #connecting: Promise<UpstreamConnection> | undefined;
   /** Resolves to whether Headgate can connect with its own certificate. Set while it tries. */
   #ownAttempt: Promise<boolean> | undefined;
-  #backOff: { failures: number; retryAtMs: number; error: UpstreamError } | undefined;
+  readonly #keyBackOffs = new WeakMap<ClientKey, BackOff>();
+  #backOff: BackOff | undefined;
   /** The id that the broker last reported, if it is that of another cluster. */
   #foreignClusterId: string | undefined;
 
@@ -127,8 +131,10 @@ export class Endpoint {
     return this.#openOwn();
   }
 
-  /** Opens a connection for a client, even during a back-off: clients pace their own retries. */
+  /** Opens a connection for a client, even during the address's back-off: clients pace their own retries. */
   async openForClient(software: Software, key?: ClientKey): Promise<UpstreamConnection> {
+    const backOff = key && this.#keyBackOffs.get(key);
+    if (backOff && this.#deps.clock.monotonicMs() < backOff.retryAtMs) throw backOff.error;
     const { signal } = this.#attempts;
     const isVerified = await this.#verifyForClient();
     signal.throwIfAborted();
@@ -141,7 +147,9 @@ export class Endpoint {
       // The client logs in by itself. With Headgate's login, it would have Headgate's rights.
       security: key === undefined ? { ...security, sasl: undefined } : presentingKey(security, key),
     };
-    return this.#open(this.#clientConnections, options, key);
+    const connection = await this.#open(this.#clientConnections, options, key);
+    if (key !== undefined) this.#keyBackOffs.delete(key);
+    return connection;
   }
 
   /** Closes all connections and throws if the broker has reported another cluster's id. */
@@ -299,7 +307,7 @@ export class Endpoint {
         // An aborted attempt says nothing about the broker or the credentials.
         if (signal.aborted) throw new UpstreamError('unreachable', errorMessage(signal.reason));
         if (key !== undefined) {
-          void this.#warnIfKeyIsRejected(key, error);
+          void this.#blameKeyOrBroker(key, error);
           throw error;
         }
         if (isLoginFailure(error)) markReached();
@@ -321,7 +329,7 @@ export class Endpoint {
     return connection;
   }
 
-  async #warnIfKeyIsRejected({ names, file }: ClientKey, error: unknown): Promise<void> {
+  async #blameKeyOrBroker(key: ClientKey, error: unknown): Promise<void> {
     this.#ownAttempt ??= this.#openOwn()
       .then((connection) => connection.close())
       .then(
@@ -332,8 +340,14 @@ export class Endpoint {
         this.#ownAttempt = undefined;
       });
     if (!(await this.#ownAttempt)) return;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const { failures = 0, retryAtMs = nowMs } = this.#keyBackOffs.get(key) ?? {};
+    // Attempts that fail together count once.
+    if (nowMs < retryAtMs) return;
+    const delayMs = backOffMs(BACK_OFF, failures);
+    this.#keyBackOffs.set(key, { failures: failures + 1, retryAtMs: nowMs + delayMs, error });
     this.#keyWarnings.warn(
-      { ...this.address, subject: names, file, reason: errorMessage(error) },
+      { ...this.address, subject: key.names, file: key.file, reason: errorMessage(error) },
       "Cannot connect with a client key, although Headgate's own certificate works. Check that the broker trusts the key's issuer.",
     );
   }

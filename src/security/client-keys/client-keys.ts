@@ -5,13 +5,12 @@
  * the key that matches the client's certificate, so the cluster decides its rights as it does with SASL.
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../actors/ports.ts';
 import { describeReadError } from '../../lib/file-errors.ts';
 import type { FileSource, ReloadDependencies } from '../reloading-files.ts';
 import type { SecurityRecorder } from '../security-recorder.ts';
 import type { Session } from '../session.ts';
-import { listKeyFiles } from './key-files.ts';
+import { KeyDirectory } from './key-directory.ts';
 import { type ClientKey, KeyTable } from './key-table.ts';
 
 /** Returns a client's key. If it has none, records the failure, and the caller must disconnect it. */
@@ -21,24 +20,23 @@ export function clientKeyFiles(
   directory: string,
   { clock, log }: ReloadDependencies,
 ): FileSource<KeyTable> {
+  const scanner = new KeyDirectory(directory);
   return {
     subject: 'the client keys',
     paths: [directory],
-    async list(): Promise<Buffer> {
-      const paths = await listKeyFiles(directory).catch((cause: NodeJS.ErrnoException) => {
+    list: () =>
+      scanner.scan().catch((cause: NodeJS.ErrnoException) => {
         const isMissing = cause.code === 'ENOENT' || cause.code === 'ENOTDIR';
         const reason = isMissing ? 'no such directory' : describeReadError(cause);
         const remedy = 'Set gateway.client.keys.dir to a directory that Headgate can read.';
         throw new Error(`${reason}. ${remedy}`, { cause });
-      });
-      return Buffer.from(JSON.stringify(paths));
-    },
-    parse([listing = '[]'], read, previous): KeyTable {
+      }),
+    parse(_texts, _read, previous): KeyTable {
       const nowMs = clock.nowMs();
-      const table = new KeyTable(JSON.parse(listing) as string[], read, nowMs, previous);
-      for (const problem of table.problems) {
-        if (!previous?.problems.some((known) => isDeepStrictEqual(known, problem)))
-          log.warn(problem, 'Cannot use a file among the client keys');
+      const table = new KeyTable(scanner.files, nowMs, previous);
+      for (const [file, reason] of table.problems) {
+        if (previous?.problems.get(file) !== reason)
+          log.warn({ file, reason }, 'Cannot use a file among the client keys');
       }
       const first = table.firstExpiry(nowMs);
       const expiry = first && { subject: first.names, time: new Date(first.atMs).toISOString() };

@@ -1,42 +1,58 @@
-import type { X509Certificate } from 'node:crypto';
-import { describeReadError } from '../../lib/file-errors.ts';
+import type { KeyObject } from 'node:crypto';
+import { dirname } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { certificateNames } from '../certificate-names.ts';
-import type { Identity } from '../keystore/read-store.ts';
-import type { ReadFile } from '../reloading-files.ts';
-import { type KeyFile, parseKeyFile } from './key-files.ts';
+import { type Identity, pemOptions } from '../keystore/read-store.ts';
+import type { Chain, KeyFile } from './key-file.ts';
 
 /** A certificate with an application's names, and its private key. */
 export type ClientKey = Identity & {
   /** The path of the certificate. */
   readonly file: string;
+  /** The path of the private key. */
+  readonly keyFile: string;
   /** The certificate's {@link certificateNames}. */
   readonly names: string;
   readonly validFromMs: number;
   readonly validToMs: number;
 };
 
-export type KeyProblem = { readonly file: string; readonly reason: string };
+type PrivateKey = { readonly key: KeyObject; readonly keyFile: string };
 
-/** The client keys of one version of their directory. A faulty file affects only its own key. */
+const NO_PRIVATE_KEY =
+  'No file has the private key of its certificate. Add the key as unencrypted PEM.';
+const NO_CERTIFICATE =
+  "No file begins with a client's certificate for its private key. Add a certificate that is not an authority's, or remove the key.";
+
+/**
+ * The client keys of one version of their directory. A faulty file affects only its own key.
+ *
+ * A key outlasts a faulty replacement for as long as both of its files exist. For example, an
+ * operator copies a new private key over the old one, and its certificate a minute later. Meanwhile,
+ * the two files do not match, and the previous key stays in use.
+ */
 export class KeyTable {
-  readonly problems: KeyProblem[] = [];
-  readonly #files = new Map<string, KeyFile>();
-  /** The keys with each value of `names`. The key that expires last comes first. */
+  /** What is wrong with each faulty file, by path. */
+  readonly problems = new Map<string, string>();
+  /** The keys with each value of `names`, in the order of preference. */
   readonly #keys = new Map<string, ClientKey[]>();
+  /** The keys that have outlasted their files' contents. */
+  readonly #kept: readonly ClientKey[];
 
-  /** @param previous Its unchanged files are not parsed again, which takes about 1 ms each. */
-  constructor(paths: readonly string[], read: ReadFile, nowMs: number, previous?: KeyTable) {
-    for (const path of paths) {
-      try {
-        const bytes = read(path);
-        const known = previous === undefined ? undefined : previous.#files.get(path);
-        this.#files.set(path, known?.bytes.equals(bytes) ? known : parseKeyFile(bytes));
-      } catch (error) {
-        this.#report(path, `It cannot be read: ${describeReadError(error)}.`);
-      }
-    }
-    this.#pairFiles(nowMs);
-    for (const keys of this.#keys.values()) keys.sort((a, b) => b.validToMs - a.validToMs);
+  constructor(files: ReadonlyMap<string, KeyFile>, nowMs: number, previous?: KeyTable) {
+    const earlier = previous === undefined ? [] : [...previous.#keys.values()].flat();
+    const loaded = new Set(this.#pairFiles(files, earlier, nowMs));
+    const { problems } = this;
+    const isFaulty = (path: string) => problems.has(path) || problems.has(dirname(path));
+    const exists = (path: string) => files.has(path) || isFaulty(path);
+    this.#kept = earlier.filter(
+      (key) => !loaded.has(key) && isFaulty(key.file) && exists(key.keyFile),
+    );
+    for (const key of [...loaded, ...this.#kept])
+      this.#keys.set(key.names, [...(this.#keys.get(key.names) ?? []), key]);
+    // Two files can begin with the same certificate, and only one of them has its issuers.
+    for (const keys of this.#keys.values())
+      keys.sort((a, b) => b.validToMs - a.validToMs || b.chain.length - a.chain.length);
   }
 
   /** The number of different subjects that have a key, whether or not it is valid. */
@@ -47,6 +63,11 @@ export class KeyTable {
   /** Returns the valid key with these names that expires last, so that renewals need no order. */
   find(names: string, atMs: number): ClientKey | undefined {
     return this.#keys.get(names)?.find((key) => key.validFromMs <= atMs && atMs < key.validToMs);
+  }
+
+  /** Whether a key is in use that a restart would not load. */
+  isStale(nowMs: number): boolean {
+    return this.#kept.some((key) => this.find(key.names, nowMs) === key);
   }
 
   /** Returns the subject that is the first to have no valid key, and the time from which it has none. */
@@ -60,45 +81,60 @@ export class KeyTable {
     return expiries.sort((a, b) => a.atMs - b.atMs)[0];
   }
 
-  #pairFiles(nowMs: number): void {
-    const files = [...this.#files.values()];
-    const allKeys = new Map(files.flatMap(({ privateKeys }) => [...privateKeys]));
-    const certified = new Set(files.map(({ certificate }) => certificate?.publicKey));
-    for (const [file, { certificate, privateKeys, problem }] of this.#files) {
-      if (problem !== undefined) this.#report(file, problem);
+  /** @param earlier An unchanged key is reused, because its TLS context is expensive to create. */
+  *#pairFiles(
+    files: ReadonlyMap<string, KeyFile>,
+    earlier: readonly ClientKey[],
+    nowMs: number,
+  ): Iterable<ClientKey> {
+    const knownKeys = new Map(earlier.map((key) => [key.chain, key]));
+    const allKeys = new Map<string, PrivateKey>();
+    for (const [keyFile, { privateKeys }] of files)
+      for (const [publicKey, key] of privateKeys) allKeys.set(publicKey, { key, keyFile });
+    const certified = new Set([...files.values()].map(({ certificate }) => certificate?.publicKey));
+    for (const [file, { certificate, privateKeys, problem }] of files) {
+      if (problem !== undefined) this.problems.set(file, problem);
       if ([...privateKeys.keys()].some((publicKey) => !certified.has(publicKey)))
-        this.#report(file, NO_CERTIFICATE);
+        this.problems.set(file, NO_CERTIFICATE);
       if (certificate === undefined) continue;
-      const { publicKey, chain } = certificate;
-      const key = allKeys.get(publicKey);
-      if (key === undefined) this.#report(file, NO_PRIVATE_KEY);
-      else this.#add({ file, key, chain, ...describe(chain[0]) }, nowMs);
+      const [known, privateKey] = [
+        knownKeys.get(certificate.chain),
+        allKeys.get(certificate.publicKey),
+      ];
+      const key =
+        known !== undefined && known.key === privateKey?.key
+          ? known
+          : createKey(file, certificate.chain, privateKey);
+      const reason = typeof key === 'string' ? key : validityProblem(key, nowMs);
+      if (reason !== undefined) this.problems.set(file, reason);
+      if (typeof key !== 'string') yield key;
     }
-  }
-
-  #add(key: ClientKey, nowMs: number): void {
-    const { file, names, validFromMs, validToMs } = key;
-    this.#keys.set(names, [...(this.#keys.get(names) ?? []), key]);
-    if (validToMs <= nowMs)
-      this.#report(file, `It expired on ${new Date(validToMs).toISOString()}. Renew or remove it.`);
-    else if (nowMs < validFromMs)
-      this.#report(file, `It is not valid until ${new Date(validFromMs).toISOString()}.`);
-  }
-
-  #report(file: string, reason: string): void {
-    this.problems.push({ file, reason });
   }
 }
 
-const NO_PRIVATE_KEY =
-  'No file has the private key of its certificate. Add the key as unencrypted PEM.';
-const NO_CERTIFICATE =
-  "No file begins with a client's certificate for its private key. Add that certificate, or remove the key if it is an authority's.";
-
-function describe(certificate: X509Certificate) {
+/** Returns the key, or why it is unusable. */
+function createKey(file: string, chain: Chain, found: PrivateKey | undefined): ClientKey | string {
+  if (found === undefined) return NO_PRIVATE_KEY;
+  try {
+    createSecureContext(pemOptions({ key: found.key, chain }));
+  } catch (error) {
+    return `OpenSSL rejects it (${(error as NodeJS.ErrnoException).code}). Replace it.`;
+  }
+  const [certificate] = chain;
   return {
+    ...found,
+    file,
+    chain,
     names: certificateNames(certificate),
     validFromMs: Date.parse(certificate.validFrom),
     validToMs: Date.parse(certificate.validTo),
   };
+}
+
+function validityProblem({ validFromMs, validToMs }: ClientKey, nowMs: number): string | undefined {
+  if (validToMs <= nowMs)
+    return `It expired on ${new Date(validToMs).toISOString()}. Renew or remove it.`;
+  return nowMs < validFromMs
+    ? `It is not valid until ${new Date(validFromMs).toISOString()}.`
+    : undefined;
 }

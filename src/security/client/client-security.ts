@@ -33,7 +33,7 @@ export type ClientSecurity = {
 export type ClientTls = {
   /** Returns the current keys and trusted certificates. `warn` reports a failed reload. */
   readonly context: (warn?: (message: string) => void) => SecureContext;
-  /** Like `context`, but with another key and certificate. Throws if OpenSSL rejects them. */
+  /** Like `context`, but with another key and certificate. */
   readonly contextWith: (identity: Identity) => SecureContext;
   readonly clientCertificate: () => X509Certificate | undefined;
   readonly hasClientCertificate: boolean;

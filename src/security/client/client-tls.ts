@@ -7,7 +7,7 @@ import {
 } from 'node:tls';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { describeReadError } from '../../lib/file-errors.ts';
-import { type Identity, readKeyStore, readTrustStore } from '../keystore/read-store.ts';
+import { type Identity, pemOptions, readKeyStore, readTrustStore } from '../keystore/read-store.ts';
 import { KeyStoreError } from '../keystore/store-contents.ts';
 import type { ClientProperties, ClientTls } from './client-security.ts';
 import { PropertyError } from './errors.ts';
@@ -43,11 +43,7 @@ export function createClientTls(properties: ClientProperties): ClientTls {
     allowPartialTrustChain: trusted !== undefined,
   };
   const createContext = (presented: Identity | undefined): SecureContext =>
-    createSecureContext({
-      ...options,
-      key: presented?.key.export({ type: 'pkcs8', format: 'pem' }),
-      cert: presented?.chain.join(''),
-    });
+    createSecureContext({ ...options, ...(presented && pemOptions(presented)) });
   const otherContexts = new WeakMap<Identity, SecureContext>();
   try {
     const context = createContext(identity);

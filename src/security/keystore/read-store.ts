@@ -16,6 +16,11 @@ export type Identity = {
   readonly chain: readonly X509Certificate[];
 };
 
+/** Returns an identity in the form that the options of `node:tls` take. */
+export function pemOptions({ key, chain }: Identity): { key: string | Buffer; cert: string } {
+  return { key: key.export({ type: 'pkcs8', format: 'pem' }), cert: chain.join('') };
+}
+
 /** An ASN.1 sequence with a long or indefinite length, in hexadecimal. */
 const PKCS12_HEADER = '308';
 

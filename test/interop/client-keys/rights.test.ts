@@ -111,7 +111,7 @@ describe('a gateway with a client key for each application, and default settings
         const cluster = { ...app.cluster, clientConfig: site.properties(identityOf(intruderName)) };
         // Its events have another id. Under exactly-once, the brokers would stop it before it joins.
         const intruder = new DirectApplication(`${intruderName}-2`, cluster, gateway, {
-          ...{ shape: 'count', in: `${intruderName}-in`, out: `${intruderName}-notes` },
+          ...{ in: `${intruderName}-in`, out: `${intruderName}-notes` },
           config: { 'application.id': app.id },
         });
         await intruder.start('x');
@@ -155,103 +155,105 @@ describe('a gateway with a client key for each application, and default settings
     });
   }
 
-  it("gives the broker's verdict for every API and ACL set", async () => {
-    for (const [user, acls] of Object.entries(ACL_SETS))
-      await site.cluster.addAcls(user, [...acls, ['WRITE', 'TRANSACTIONAL_ID', '*']]);
-    const [address = broker] = single.addresses;
-    const [actual, expected] = await Promise.all([
-      collectVerdicts('acl-gateway', (name) => connect(name, address)),
-      collectVerdicts('acl-kafka', (name) => connect(name, broker)),
-    ]);
-    expect(expected).to.include({
-      'readBoth StreamsGroupHeartbeat': 'allowed',
-      'nothing StreamsGroupHeartbeat': 'GROUP_AUTHORIZATION_FAILED',
+  describe('afterwards', () => {
+    it("gives the broker's verdict for every API and ACL set", async () => {
+      for (const [user, acls] of Object.entries(ACL_SETS))
+        await site.cluster.addAcls(user, [...acls, ['WRITE', 'TRANSACTIONAL_ID', '*']]);
+      const [address = broker] = single.addresses;
+      const [actual, expected] = await Promise.all([
+        collectVerdicts('acl-gateway', (name) => connect(name, address)),
+        collectVerdicts('acl-kafka', (name) => connect(name, broker)),
+      ]);
+      expect(expected).to.include({
+        'readBoth StreamsGroupHeartbeat': 'allowed',
+        'nothing StreamsGroupHeartbeat': 'GROUP_AUTHORIZATION_FAILED',
+      });
+      expect(actual).to.deep.equal(expected);
     });
-    expect(actual).to.deep.equal(expected);
-  });
 
-  it("passes the manual's check with Kafka's tool", async () => {
-    const tools = new KafkaTools();
-    const describeAs = async (name: string) => {
-      const args = ['--bootstrap-server', single.bootstrap, '--describe', '--group', 'payments'];
-      const login = ['--command-config', site.properties(identityOf(name))];
-      return (await tools.run('kafka-streams-groups', [...args, '--state', ...login])).output;
-    };
-    try {
-      expect(await describeAs('payments')).to.include('Stable');
-      expect(await describeAs('orders')).to.include('GroupAuthorizationException');
-    } finally {
-      await tools.close();
-    }
-  });
-
-  it('serves a client only while its key is present, and closes no open connection', async () => {
-    const [address = broker] = single.addresses;
-    const late = site.clients.issue('late');
-    await site.untilServed(late, address, false);
-    await logged('Authentication failed', 'credentials', 'CN=late', site.keysDir);
-    const removeKey = site.addKey(late);
-    await site.untilServed(late, address);
-    const open = await site.connect(late, address);
-    await open.request('Metadata', { topics: [] });
-    removeKey();
-    await site.untilServed(late, address, false);
-    expect((await open.request('Metadata', { topics: [] })).brokers).to.have.length(1);
-  });
-
-  it('refuses a certificate with the same subject and another URI', async () => {
-    const [address = broker] = single.addresses;
-    const issue = (path: string) =>
-      site.clients.issue('mesh', { hosts: [`spiffe://acme/${path}`] });
-    site.addKey(issue('orders'));
-    await site.untilServed(issue('orders'), address);
-    await site.untilServed(issue('payments'), address, false);
-  });
-
-  it('blames no broker for a key that it rejects, and reports the first expiry', async () => {
-    const [address = broker] = single.addresses;
-    const rejected = site.untrusted.issue('rejected', { validDays: [-1, 3] });
-    site.addKey(rejected);
-    const expiry = /expiry_timestamp_seconds\{port="client_keys"\} (\d+)/;
-    const daysLeft = async () =>
-      (Number(expiry.exec(await metrics())?.[1]) - Date.now() / 1000) / 86_400;
-    await waitFor('the key', async () => Math.round(await daysLeft()) === 3, WAIT);
-    const { brokers } = await (await connect('orders', address)).request('Metadata', {
-      topics: [],
+    it("passes the manual's check with Kafka's tool", async () => {
+      const tools = new KafkaTools();
+      const describeAs = async (name: string) => {
+        const args = ['--bootstrap-server', single.bootstrap, '--describe', '--group', 'payments'];
+        const login = ['--command-config', site.properties(identityOf(name))];
+        return (await tools.run('kafka-streams-groups', [...args, '--state', ...login])).output;
+      };
+      try {
+        expect(await describeAs('payments')).to.include('Stable');
+        expect(await describeAs('orders')).to.include('GroupAuthorizationException');
+      } finally {
+        await tools.close();
+      }
     });
-    for (let round = 0; round < 10; round++) {
-      for (const target of [address, ...brokers]) await site.untilServed(rejected, target, false);
-      const lines = (await metrics()).split('\n');
-      expect(lines.filter((line) => /^headgate_upstream_broker_problem.* [^0]/.test(line))).to.eql(
-        [],
-      );
-      await sleep(100);
-    }
-    await logged('Cannot connect with a client key', 'CN=rejected');
-    await payments.progresses();
-  });
 
-  it("drains an instance, survives a crash of the shard's owner, and writes exact output", async () => {
-    const { clientConfig } = orders.cluster;
-    const options = { shape: 'count', clientConfig, config: EXACTLY_ONCE };
-    draining = await DrainingProcess.start(orders, instances.bootstrap, 'b', options);
-    await orders.settled(2);
-    expect(await orders.partitionsOf('b')).not.to.be.empty;
-    expect(await draining.terminate()).to.include({ isSafe: true });
-    await orders.settled(1);
-    const expectNoLoss = orders.watchTasks('a');
-    await instances.set.stop((await instances.set.locate('orders')).owner, 'SIGKILL');
-    await orders.progresses();
-    await instances.set.settled();
-    await orders.start('c');
-    await orders.settled(2);
-    await orders.progresses();
-    expectNoLoss();
-    await Promise.all([orders, payments].map((app) => app.expectExactOutput()));
-    expect([orders, payments].flatMap((app) => app.events('uncaught'))).to.deep.equal([]);
-  });
+    it('serves a client only while its key is present, and closes no open connection', async () => {
+      const [address = broker] = single.addresses;
+      const late = site.clients.issue('late');
+      await site.untilServed(late, address, false);
+      await logged('Authentication failed', 'credentials', 'CN=late', site.keysDir);
+      const removeKey = site.addKey(late);
+      await site.untilServed(late, address);
+      const open = await site.connect(late, address);
+      await open.request('Metadata', { topics: [] });
+      removeKey();
+      await site.untilServed(late, address, false);
+      expect((await open.request('Metadata', { topics: [] })).brokers).to.have.length(1);
+    });
 
-  it('has logged no key', () => {
-    expect([...single.log(), ...instances.log()].join('\n')).not.to.match(/-----|[\w+/]{64}/);
+    it('refuses a certificate with the same subject and another URI', async () => {
+      const [address = broker] = single.addresses;
+      const issue = (path: string) =>
+        site.clients.issue('mesh', { hosts: [`spiffe://acme/${path}`] });
+      site.addKey(issue('orders'));
+      await site.untilServed(issue('orders'), address);
+      await site.untilServed(issue('payments'), address, false);
+    });
+
+    it('blames no broker for a key that it rejects, and reports the first expiry', async () => {
+      const [address = broker] = single.addresses;
+      const rejected = site.untrusted.issue('rejected', { validDays: [-1, 3] });
+      site.addKey(rejected);
+      const expiry = /expiry_timestamp_seconds\{port="client_keys"\} (\d+)/;
+      const daysLeft = async () =>
+        (Number(expiry.exec(await metrics())?.[1]) - Date.now() / 1000) / 86_400;
+      await waitFor('the key', async () => Math.round(await daysLeft()) === 3, WAIT);
+      const { brokers } = await (await connect('orders', address)).request('Metadata', {
+        topics: [],
+      });
+      for (let round = 0; round < 10; round++) {
+        for (const target of [address, ...brokers]) await site.untilServed(rejected, target, false);
+        const lines = (await metrics()).split('\n');
+        expect(
+          lines.filter((line) => /^headgate_upstream_broker_problem.* [^0]/.test(line)),
+        ).to.eql([]);
+        await sleep(100);
+      }
+      await logged('Cannot connect with a client key', 'CN=rejected');
+      await payments.progresses();
+    });
+
+    it("drains an instance, survives a crash of the shard's owner, and writes exact output", async () => {
+      const { clientConfig } = orders.cluster;
+      const options = { shape: 'count', clientConfig, config: EXACTLY_ONCE };
+      draining = await DrainingProcess.start(orders, instances.bootstrap, 'b', options);
+      await orders.settled(2);
+      expect(await orders.partitionsOf('b')).not.to.be.empty;
+      expect(await draining.terminate()).to.include({ isSafe: true });
+      await orders.settled(1);
+      const expectNoLoss = orders.watchTasks('a');
+      await instances.set.stop((await instances.set.locate('orders')).owner, 'SIGKILL');
+      await orders.progresses();
+      await instances.set.settled();
+      await orders.start('c');
+      await orders.settled(2);
+      await orders.progresses();
+      expectNoLoss();
+      await Promise.all([orders, payments].map((app) => app.expectExactOutput()));
+      expect([orders, payments].flatMap((app) => app.events('uncaught'))).to.deep.equal([]);
+    });
+
+    it('has logged no key', () => {
+      expect([...single.log(), ...instances.log()].join('\n')).not.to.match(/-----|[\w+/]{64}/);
+    });
   });
 });

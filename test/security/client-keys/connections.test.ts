@@ -6,6 +6,7 @@ import { inspect } from 'node:util';
 import { expect } from 'chai';
 import { DirectLink } from '../../../src/gateway/proxy/client-link.ts';
 import { certificateNames } from '../../../src/security/certificate-names.ts';
+import { parseKeyFile } from '../../../src/security/client-keys/key-file.ts';
 import { type ClientKey, KeyTable } from '../../../src/security/client-keys/key-table.ts';
 import { ClusterMap } from '../../../src/upstream/cluster-map.ts';
 import { UpstreamPool } from '../../../src/upstream/pool.ts';
@@ -21,7 +22,10 @@ import { waitFor } from '../../support/wait-for.ts';
 const SOFTWARE = { name: '', version: '' };
 
 function clientKey({ key, cert }: TestIdentity): ClientKey {
-  const table = new KeyTable(['/keys/app.pem'], () => Buffer.from(key + cert), Date.now());
+  const table = new KeyTable(
+    new Map([['/keys/app.pem', parseKeyFile(Buffer.from(key + cert))]]),
+    Date.now(),
+  );
   const names = certificateNames(new X509Certificate(cert));
   return table.find(names, Date.now()) ?? expect.fail('The key is not valid');
 }
@@ -94,6 +98,21 @@ describe('upstream connections with a client key', () => {
         .and.not.include('ssl.keystore');
     });
   }
+
+  it("back off after a rejection, so that a client's retries open few connections", async () => {
+    const failure = rejectionOf(pool.openForClient(1, SOFTWARE, untrusted));
+    (await socketOf('payments')).destroy();
+    await failure;
+    await waitFor('the warning', () => log.texts('warn').length > 0);
+    for (let retry = 0; retry < 20; retry++)
+      await rejectionOf(pool.openForClient(1, SOFTWARE, untrusted));
+    await pool.openForClient(1, SOFTWARE, orders);
+    const names = () => sockets.map(({ name }) => name);
+    expect(names()).to.deep.equal(['headgate', 'payments', 'headgate', 'orders']);
+    await clock.advance(100);
+    void rejectionOf(pool.openForClient(1, SOFTWARE, untrusted));
+    await waitFor('the next attempt', () => names().at(-1) === 'payments');
+  });
 
   it("blame a broker that refuses Headgate's own certificate too", async () => {
     server.close();

@@ -6,7 +6,7 @@ import { inspect } from 'node:util';
 import { expect } from 'chai';
 import { certificateNames } from '../../../src/security/certificate-names.ts';
 import { clientKeyFiles } from '../../../src/security/client-keys/client-keys.ts';
-import { parseKeyFile } from '../../../src/security/client-keys/key-files.ts';
+import { parseKeyFile } from '../../../src/security/client-keys/key-file.ts';
 import type { KeyTable } from '../../../src/security/client-keys/key-table.ts';
 import { ReloadingFiles } from '../../../src/security/reloading-files.ts';
 import { fc } from '../../support/fast-check.ts';
@@ -165,14 +165,14 @@ describe('the directory of client keys', () => {
       'locked.key': createPrivateKey(locked.key).export(options),
       'orders.pem': pem(orders),
     });
-    symlinkSync('nowhere', join(folder, 'dangling'));
+    symlinkSync('loop', join(folder, 'loop'));
     await open();
     write({ 'payments.pem': pem(payments) });
     await until('the new key', () => keyOf(payments));
-    expect(problems().map((text) => text.replace(/ on \d.*/, ''))).to.have.members([
+    expect(problems().map((text) => text.replace(/ on \d.*|(?<=ELOOP).*/, ''))).to.have.members([
       "authority.pem: No file begins with a client's certificate for its private key",
       'cut.crt: It is damaged or incomplete',
-      'dangling: It cannot be read: no such file',
+      'loop: It cannot be read: ELOOP',
       'expired.pem: It expired',
       'locked.crt: No file has the private key of its certificate',
       'locked.key: Its private key is encrypted',
@@ -194,6 +194,47 @@ describe('the directory of client keys', () => {
     await until('the renewal', () => keyOf(orders)?.validToMs === expiryOf(renewed));
     rmSync(join(folder, 'orders'), { recursive: true });
     await until('the removal', () => keyOf(orders) === undefined);
+  });
+
+  it('keeps a key through a renewal of one file at a time, and reuses the others', async () => {
+    write({ 'orders.crt': orders.cert, 'orders.key': orders.key, 'payments.pem': pem(payments) });
+    await open();
+    const [former, other] = [keyOf(orders), keyOf(payments)];
+    const renewed = authority.issue('orders', { validDays: [-1, 60] });
+    write({ 'orders.key': renewed.key });
+    await until('the mismatch', () => keys.current.isStale(clock.nowMs()));
+    expect(keyOf(orders)).to.equal(former);
+    write({ 'orders.crt': renewed.cert });
+    await until('the renewal', () => keyOf(orders)?.validToMs === expiryOf(renewed));
+    expect(keys.current.isStale(clock.nowMs())).to.equal(false);
+    expect(keyOf(payments)).to.equal(other);
+    rmSync(join(folder, 'orders.key'));
+    await until('the removal of the private key', () => keyOf(orders) === undefined);
+  });
+
+  it('keeps a key while its subdirectory is unreadable, but not once that is gone', async () => {
+    write({ 'orders/key.pem': pem(orders) });
+    await open();
+    rmSync(join(folder, 'orders'), { recursive: true });
+    symlinkSync('orders', join(folder, 'orders'));
+    await until('the failure', () => keys.current.isStale(clock.nowMs()));
+    expect(fileOf(orders)).to.equal('orders/key.pem');
+    rmSync(join(folder, 'orders'));
+    await until('the removal', () => keyOf(orders) === undefined);
+  });
+
+  it('prefers the file with the chain, and a key that OpenSSL accepts', async () => {
+    const issuer = authority.intermediate('Issuer');
+    const billing = issuer.issue('billing');
+    const weak = issuer.issue('billing', { keyType: 'weak', validDays: [-1, 60] });
+    write({
+      'cert.pem': pem(billing),
+      'fullchain.pem': billing.cert + issuer.cert,
+      weak: pem(weak),
+    });
+    await open();
+    expect(fileOf(billing)).to.equal('fullchain.pem');
+    expect(problems()).to.deep.equal(['weak: OpenSSL rejects it (ERR_SSL_EE_KEY_TOO_SMALL)']);
   });
 
   it('keeps its keys while the directory is unreadable', async () => {

@@ -19,7 +19,8 @@ export type CertificateOptions = {
   readonly hosts?: readonly string[];
   /** The validity period in days from now. Defaults to [-1, 30]. */
   readonly validDays?: readonly [number, number];
-  readonly keyType?: 'ec' | 'rsa';
+  /** A `weak` key is an RSA key that is too short for OpenSSL. */
+  readonly keyType?: 'ec' | 'rsa' | 'weak';
 };
 
 export type TestAuthority = TestIdentity & {
@@ -80,8 +81,8 @@ function createIdentity(
   { validDays = [-1, 30], keyType }: CertificateOptions,
 ): TestIdentity {
   const { publicKey, privateKey } =
-    keyType === 'rsa'
-      ? generateKeyPairSync('rsa', { modulusLength: 2_048 })
+    keyType === 'rsa' || keyType === 'weak'
+      ? generateKeyPairSync('rsa', { modulusLength: keyType === 'weak' ? 512 : 2_048 })
       : generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const algorithm = sequence(oid(OID.ecdsaWithSha256));
   const body = sequence(
