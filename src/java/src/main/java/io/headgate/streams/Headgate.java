@@ -56,7 +56,8 @@ public final class Headgate {
   /**
    * Makes SIGTERM {@linkplain #drain drain} all of this JVM's applications in direct mode together,
    * and then call the signal's previous handler, whatever the result. The JVM's shutdown hooks thus
-   * start after the drain. Close the application in one of them, as frameworks do.
+   * start after the drain. Close the application in one of them, as frameworks do. If no
+   * application is running in direct mode, the signal only logs a warning before that handler.
    *
    * <p>A repeated SIGTERM changes nothing. SIGINT and {@code System.exit} stop the JVM without this
    * drain, also while it runs. A further call of this method only replaces the timeout.

@@ -2,6 +2,7 @@ package io.headgate.streams;
 
 import java.time.Duration;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
@@ -50,8 +51,13 @@ final class SigtermDrain {
   }
 
   private static void drainAll(Duration timeout) {
+    Set<String> applicationIds = Drain.applicationIds();
+    if (applicationIds.isEmpty()) {
+      warnOfNoApplication();
+      return;
+    }
     try {
-      Drain.applicationIds().forEach(applicationId -> start(applicationId, timeout));
+      applicationIds.forEach(applicationId -> start(applicationId, timeout));
       Future<?> all =
           CompletableFuture.allOf(RESULTS.values().toArray(CompletableFuture<?>[]::new));
       if (!completesWithin(all, timeout)) {
@@ -60,6 +66,19 @@ final class SigtermDrain {
     } finally {
       RESULTS.values().forEach(result -> result.complete(false));
     }
+  }
+
+  /** Logs on another thread, so that a logger that blocks cannot prevent the shutdown. */
+  private static void warnOfNoApplication() {
+    Runnable warn =
+        () ->
+            LOG.warn(
+                "SIGTERM drains nothing, because no application in this JVM is running in direct"
+                    + " mode. Call Headgate.configure() on the application's properties. Through"
+                    + " the gateway, drain with a stop hook instead.");
+    completesWithin(
+        CompletableFuture.runAsync(warn, task -> new Thread(task, "headgate-warning").start()),
+        OVERRUN_MAX);
   }
 
   private static void start(String applicationId, Duration timeout) {

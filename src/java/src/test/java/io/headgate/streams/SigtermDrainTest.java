@@ -41,7 +41,7 @@ final class SigtermDrainTest {
     child.closeInput();
     child.await("answering");
     child.await("hook");
-    assertStops("true true", 143);
+    assertFalse(assertStops("true true", 143).contains("WARN"));
   }
 
   @ParameterizedTest
@@ -53,9 +53,16 @@ final class SigtermDrainTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"timeout", "error", "blocked", "no-application"})
+  @ValueSource(strings = {"timeout", "error", "blocked"})
   void stopsWithoutASecondDrainIfTheFirstDoesNotSucceed(String mode) throws Exception {
     terminate(mode);
+    assertStops("false false", 143);
+  }
+
+  @Test
+  void warnsIfNoApplicationIsInDirectMode() throws Exception {
+    terminate("no-application");
+    child.await("WARN io.headgate.streams.Headgate - SIGTERM drains nothing");
     assertStops("false false", 143);
   }
 
@@ -96,14 +103,16 @@ final class SigtermDrainTest {
   }
 
   private void terminate(String mode) throws Exception {
-    child = new ChildJvm(SigtermDrainTest.class, mode);
+    child =
+        new ChildJvm(SigtermDrainTest.class, mode, "-Dorg.slf4j.simpleLogger.log.io.headgate=warn");
     child.await("started");
     child.signal("TERM");
   }
 
-  private void assertStops(String results, int exitCode) throws Exception {
+  /** Returns the whole output. */
+  private String assertStops(String results, int exitCode) throws Exception {
     child.await("results: " + results);
-    child.assertExit(exitCode);
+    return child.assertExit(exitCode);
   }
 
   public static void main(String[] args) throws Exception {
