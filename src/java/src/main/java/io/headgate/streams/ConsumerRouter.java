@@ -22,9 +22,6 @@ import org.apache.kafka.common.utils.Timer;
 
 /** Routes the group requests of a main consumer, times its heartbeats and checks its identity. */
 final class ConsumerRouter extends Router {
-  /** Kafka's enum lacks this key before release 4.4. */
-  private static final int TOPOLOGY_DESCRIPTION_UPDATE_KEY = 93;
-
   private static final long CHECK_INTERVAL_MS = 3_000;
   private static final Set<Errors> FENCING_ERRORS =
       Set.of(Errors.UNKNOWN_MEMBER_ID, Errors.FENCED_MEMBER_EPOCH);
@@ -85,7 +82,7 @@ final class ConsumerRouter extends Router {
         fetchOffsets(request, nowMs);
         break;
       default:
-        if (request.apiKey().id == TOPOLOGY_DESCRIPTION_UPDATE_KEY) {
+        if (request.apiKey().id == KafkaInternals.TOPOLOGY_DESCRIPTION_UPDATE_KEY) {
           KafkaInternals.setTopologyEpoch(Requests.inspect(request).data(), topologyEpoch);
           headgate.add(request);
         } else {

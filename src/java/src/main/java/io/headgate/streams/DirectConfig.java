@@ -9,6 +9,8 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -25,7 +27,10 @@ final class DirectConfig {
   private static final Pattern ADDRESS =
       Pattern.compile(
           "(?i:PLAINTEXT(?:_\\w+)?://)?(?:\\[([0-9a-zA-Z:.%]+)]|([0-9a-zA-Z._-]+)):([0-9]{1,5})");
-  private static final Pattern SUPPORTED_VERSION = Pattern.compile("4\\.[234]\\..*");
+  private static final Pattern TESTED_VERSION = Pattern.compile("4\\.[234]\\..*");
+  private static final Pattern LATER_VERSION = Pattern.compile("4\\.([5-9]|[1-9][0-9]+)\\..*");
+  private static final String TESTED_RELEASES = "Kafka Streams 4.2 to 4.4";
+  private static final AtomicBoolean HAS_WARNED_OF_VERSION = new AtomicBoolean();
   private static final int PORT_MAX = 65_535;
 
   /** Three quarters of the default {@code max.block.ms}. */
@@ -113,24 +118,66 @@ final class DirectConfig {
     return properties.getProperty("version", "an unknown version").trim();
   }
 
-  // Before the library accepts a new Kafka release:
-  // 1. Check each name in KafkaInternals against that release's source.
+  // LinkageCheck compares only names and types. Before a Kafka release counts as tested:
+  // 1. Check in that release's source that each name in KafkaInternals has kept its meaning.
   // 2. Check that Kafka Streams sends no further request to its group coordinator, also from its
   //    admin client, and that it still treats INVALID_PRODUCER_EPOCH and PRODUCER_FENCED as the
   //    loss of its tasks.
-  // 3. Add the release to SUPPORTED_VERSION, to the message below and to the tests in
+  // 3. Add the release to TESTED_VERSION, to TESTED_RELEASES and to the tests in
   //    test/interop/direct/, and run `.ci/run --extended interop/direct`.
+  /**
+   * Accepts a tested release, a later 4.x release that the library can check, and any release if
+   * the version check is off. Nothing overrides a missing name.
+   */
   static void requireSupportedVersion(String version, Object check) {
-    boolean isDisabled = String.valueOf(check).trim().equalsIgnoreCase("false");
-    if (isDisabled || SUPPORTED_VERSION.matcher(version).matches()) {
+    boolean isTrusted =
+        String.valueOf(check).trim().equalsIgnoreCase("false")
+            || TESTED_VERSION.matcher(version).matches();
+    if (!isTrusted && !LATER_VERSION.matcher(version).matches()) {
+      throw unsupportedVersion(" and later 4.x releases", version);
+    }
+    Set<String> missing = LinkageCheck.MISSING.orElse(Set.of());
+    if (!missing.isEmpty()) {
+      throw new ConfigException(describeMissing(String.join(", ", missing)));
+    }
+    if (isTrusted) {
       return;
     }
-    throw new ConfigException(
-        "Direct mode supports Kafka Streams 4.2 to 4.4, but this application uses "
+    if (LinkageCheck.MISSING.isEmpty()) {
+      throw unsupportedVersion(" where the library cannot read its own class files", version);
+    }
+    if (!HAS_WARNED_OF_VERSION.getAndSet(true)) {
+      LOG.warn(
+          "Direct mode is untested with Kafka Streams {}. This library was tested with {}, and"
+              + " cannot detect a change in Kafka's behaviour. Upgrade the library, or test this"
+              + " version and set {}=false.",
+          version,
+          TESTED_RELEASES,
+          Headgate.VERSION_CHECK_CONFIG);
+    }
+  }
+
+  private static ConfigException unsupportedVersion(String qualification, String version) {
+    return new ConfigException(
+        "Direct mode supports "
+            + TESTED_RELEASES
+            + qualification
+            + ", but this application uses "
             + version
             + ". Change the Kafka version, connect through the gateway, or set "
             + Headgate.VERSION_CHECK_CONFIG
             + "=false after testing this version.");
+  }
+
+  /** Returns the message for names that the library needs and Kafka lacks. */
+  static String describeMissing(String names) {
+    return "Direct mode cannot run with Kafka "
+        + kafkaVersion()
+        + ", because it cannot find "
+        + names
+        + ". Upgrade Headgate's library, use "
+        + TESTED_RELEASES
+        + " with the same version of kafka-clients, or connect through the gateway.";
   }
 
   /** A null value stands for Kafka's default, which is the classic protocol. */

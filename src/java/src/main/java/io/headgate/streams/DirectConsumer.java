@@ -54,7 +54,6 @@ public final class DirectConsumer extends ConsumerWrapper {
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
       CoordinatorRequestManager coordinatorManager = KafkaInternals.coordinatorManager(consumer);
       Runnable makeCommitDue = KafkaInternals.commitTrigger(() -> streamThread);
-      KafkaInternals.checkDrainFields();
       KafkaInternals.route(
           consumer,
           client -> {

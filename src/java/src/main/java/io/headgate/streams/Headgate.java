@@ -16,7 +16,10 @@ public final class Headgate {
   /** The application's own client supplier, which {@link DirectClientSupplier} wraps. */
   public static final String CLIENT_SUPPLIER_CONFIG = "headgate.client.supplier";
 
-  /** Set this to {@code false} to run with a Kafka release that the library was not tested with. */
+  /**
+   * Set this to {@code false} after testing a Kafka release that the library refuses by its number,
+   * or warns of. A release that lacks a name which the library needs is still refused.
+   */
   public static final String VERSION_CHECK_CONFIG = "headgate.check.kafka.version";
 
   /**
@@ -32,9 +35,9 @@ public final class Headgate {
    *
    * @param properties the configuration of a Kafka Streams application
    * @param servers the addresses of Headgate, as a comma-separated list of {@code host:port}
-   * @throws org.apache.kafka.common.config.ConfigException if the Kafka release is not supported,
-   *     an address is malformed, or the properties select the classic protocol or another consumer
-   *     wrapper
+   * @throws org.apache.kafka.common.config.ConfigException if the Kafka release is not supported or
+   *     lacks a name that the library needs, an address is malformed, or the properties select the
+   *     classic protocol or another consumer wrapper
    */
   public static void configure(Map<? super String, Object> properties, String servers) {
     DirectConfig.requireSupportedVersion(

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.MetadataUpdater;
 import org.apache.kafka.clients.consumer.Consumer;
@@ -21,10 +22,13 @@ import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.Producer;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.utils.Timer;
 import org.apache.kafka.streams.KafkaClientSupplier;
+import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.processor.TaskId;
 import org.apache.kafka.streams.processor.internals.DefaultKafkaClientSupplier;
 import org.apache.kafka.streams.processor.internals.InternalProcessorContext;
@@ -35,6 +39,12 @@ import org.apache.kafka.streams.processor.internals.Task;
 /** All access to the private fields and settings of Kafka's clients. */
 final class KafkaInternals {
   static final String CONSUMER_WRAPPER_CONFIG = "__internal.consumer.wrapper__";
+
+  /** Kafka's enum lacks this key before release 4.4. */
+  static final int TOPOLOGY_DESCRIPTION_UPDATE_KEY = 93;
+
+  /** Kafka 4.4 renamed this field. */
+  private static final String[] GENERATION_NAMES = {"generationIdOrMemberEpoch", "generationId"};
 
   /** How many wrappers, such as those of a tracing library, may surround a producer. */
   private static final int WRAPPERS_MAX = 6;
@@ -66,7 +76,6 @@ final class KafkaInternals {
               + ". Let the client supplier return a KafkaProducer, or a Producer that has one in a"
               + " field.");
     }
-    generationField();
     replaceClient(read(unwrapped, "sender"), createRouter);
   }
 
@@ -111,11 +120,47 @@ final class KafkaInternals {
     return (Long) read(streamThread, "commitTimeMs");
   }
 
+  /** A request's header cannot supply this id, because a header before version 3 omits it. */
+  static Object clientInstanceId(ClientRequest request) {
+    return read(request, field(ClientRequest.class, "clientInstanceId"));
+  }
+
   /**
-   * Fails at startup if a field is missing that would otherwise first be needed while tasks run.
+   * Returns those of the wrapper's config and of the fields that are first used while tasks run
+   * which Kafka lacks. Every other field is read when a stream thread's clients are created.
    */
-  static void checkDrainFields() {
-    field(StreamThread.class, "commitTimeMs");
+  static List<String> missingNames() {
+    List<String> missing = new ArrayList<>();
+    if (!hasWrapperConfig()) {
+      missing.add("the config " + CONSUMER_WRAPPER_CONFIG);
+    }
+    checkField(missing, boolean.class, StreamThread.class, "eosEnabled");
+    checkField(missing, long.class, StreamThread.class, "lastCommitMs");
+    checkField(missing, long.class, StreamThread.class, "commitTimeMs");
+    checkField(missing, int.class, TxnOffsetCommitRequestData.class, GENERATION_NAMES);
+    if (Requests.CONSTRUCTOR_WITH_INSTANCE_ID != null) {
+      checkField(missing, Uuid.class, ClientRequest.class, "clientInstanceId");
+    }
+    if (ApiKeys.hasId(TOPOLOGY_DESCRIPTION_UPDATE_KEY)) {
+      Object update = ApiKeys.forId(TOPOLOGY_DESCRIPTION_UPDATE_KEY).messageType.newRequest();
+      checkField(missing, int.class, update.getClass(), "topologyEpoch");
+    }
+    return missing;
+  }
+
+  /** Kafka ignores an unknown config, so the application would use the broker's coordinator. */
+  private static boolean hasWrapperConfig() {
+    return Arrays.stream(StreamsConfig.InternalConfig.class.getDeclaredFields())
+        .filter(field -> Modifier.isStatic(field.getModifiers()) && field.trySetAccessible())
+        .anyMatch(field -> CONSUMER_WRAPPER_CONFIG.equals(read(null, field)));
+  }
+
+  private static void checkField(
+      List<String> missing, Class<?> type, Class<?> owner, String... names) {
+    Field field = findField(owner, names);
+    if (field == null || field.getType() != type) {
+      missing.add(owner.getName() + "." + names[0] + " of type " + type.getSimpleName());
+    }
   }
 
   /**
@@ -207,27 +252,31 @@ final class KafkaInternals {
     return delegates;
   }
 
-  /** Kafka 4.4 renamed this field. */
   private static Field generationField() {
-    return field(TxnOffsetCommitRequestData.class, "generationIdOrMemberEpoch", "generationId");
+    return field(TxnOffsetCommitRequestData.class, GENERATION_NAMES);
   }
 
   private static Object proxy(Class<?> type, InvocationHandler handler) {
     return Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, handler);
   }
 
-  /** Finds a field that has one of the names. The search starts at the top of the hierarchy. */
   private static Field field(Class<?> owner, String... names) {
+    Field found = findField(owner, names);
+    if (found == null) {
+      throw unsupported(owner.getSimpleName() + "." + names[0], null);
+    }
+    return found;
+  }
+
+  /** Returns the topmost field in the hierarchy that has one of the names, or null. */
+  private static Field findField(Class<?> owner, String... names) {
     Field found = null;
     for (Class<?> type = owner; type != null; type = type.getSuperclass()) {
       for (Field field : type.getDeclaredFields()) {
         found = List.of(names).contains(field.getName()) ? field : found;
       }
     }
-    if (found == null || !found.trySetAccessible()) {
-      throw unsupported(owner.getSimpleName() + "." + names[0], null);
-    }
-    return found;
+    return found != null && found.trySetAccessible() ? found : null;
   }
 
   private static Object read(Object owner, String name) {
@@ -261,12 +310,6 @@ final class KafkaInternals {
   }
 
   private static KafkaException unsupported(String name, Exception cause) {
-    return new KafkaException(
-        "Direct mode cannot access "
-            + name
-            + " in Kafka "
-            + DirectConfig.kafkaVersion()
-            + ". Use Kafka Streams 4.2 to 4.4, or connect through the gateway.",
-        cause);
+    return new KafkaException(DirectConfig.describeMissing(name), cause);
   }
 }

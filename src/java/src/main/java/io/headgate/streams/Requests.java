@@ -1,10 +1,13 @@
 package io.headgate.streams;
 
+import java.lang.reflect.Constructor;
 import java.util.Collections;
 import java.util.Set;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.RequestCompletionHandler;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
@@ -13,7 +16,29 @@ import org.apache.kafka.common.requests.RequestHeader;
 
 /** Inspects, copies and answers the requests of a network client. */
 final class Requests {
+  /**
+   * The constructor that also takes a client instance id (KIP-1313). It is null up to Kafka 4.4.
+   */
+  static final Constructor<ClientRequest> CONSTRUCTOR_WITH_INSTANCE_ID = findConstructor();
+
   private Requests() {}
+
+  private static Constructor<ClientRequest> findConstructor() {
+    try {
+      return ClientRequest.class.getConstructor(
+          String.class,
+          AbstractRequest.Builder.class,
+          int.class,
+          String.class,
+          Uuid.class,
+          long.class,
+          boolean.class,
+          int.class,
+          RequestCompletionHandler.class);
+    } catch (NoSuchMethodException e) {
+      return null;
+    }
+  }
 
   /** Builds the latest version, because building an older one can erase fields of the request. */
   static AbstractRequest inspect(ClientRequest request) {
@@ -26,15 +51,31 @@ final class Requests {
       String destination,
       AbstractRequest.Builder<?> builder,
       RequestCompletionHandler callback) {
-    return new ClientRequest(
-        destination,
-        builder,
-        request.correlationId(),
-        header(request).clientId(),
-        request.createdTimeMs(),
-        request.expectResponse(),
-        request.requestTimeoutMs(),
-        callback);
+    if (CONSTRUCTOR_WITH_INSTANCE_ID == null) {
+      return new ClientRequest(
+          destination,
+          builder,
+          request.correlationId(),
+          header(request).clientId(),
+          request.createdTimeMs(),
+          request.expectResponse(),
+          request.requestTimeoutMs(),
+          callback);
+    }
+    try {
+      return CONSTRUCTOR_WITH_INSTANCE_ID.newInstance(
+          destination,
+          builder,
+          request.correlationId(),
+          header(request).clientId(),
+          KafkaInternals.clientInstanceId(request),
+          request.createdTimeMs(),
+          request.expectResponse(),
+          request.requestTimeoutMs(),
+          callback);
+    } catch (ReflectiveOperationException e) {
+      throw new KafkaException("Direct mode cannot copy a request.", e);
+    }
   }
 
   /** Returns a copy that shows its response to the observer before the client sees it. */

@@ -25,6 +25,8 @@ import org.apache.kafka.common.requests.FindCoordinatorResponse;
  * <p>The client is told that its group coordinator is a node that is always ready. The router sends
  * each request for that node either to Headgate or to the broker's coordinator, so a failure of one
  * never delays the requests for the other.
+ *
+ * <p>{@link LinkageCheck} must name each method that a router intercepts.
  */
 abstract class Router implements InvocationHandler {
   /** How often a request that waits in the router is looked at. */

@@ -117,10 +117,11 @@ final class HeadgateTest {
 
   @Test
   void rejectsOtherKafkaVersionsUnlessTheCheckIsOff() {
-    for (String version : List.of("4.2.0", "4.3.1", "4.4.10")) {
+    for (String version : List.of("4.2.0", "4.3.1", "4.4.10", "4.5.0", "4.20.0")) {
       assertDoesNotThrow(() -> DirectConfig.requireSupportedVersion(version, null));
     }
-    for (String version : List.of("4.1.1", "4.5.0", "4.20.0", "8.2.0-ccs", "unknown")) {
+    for (String version :
+        List.of("3.9.2", "4.0.0", "4.1.1", "5.0.0", "14.5.0", "8.2.0-ccs", "unknown")) {
       assertRejected(
           "set headgate.check.kafka.version=false",
           () -> DirectConfig.requireSupportedVersion(version, null));
