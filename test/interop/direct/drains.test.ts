@@ -17,7 +17,7 @@ import { REFUSED_DRAINS, SEVERAL_APPLICATIONS } from './last-process.ts';
 import { MICRONAUT_DRAIN } from './micronaut-scenario.ts';
 import { OTHER_HOOKS, OUTAGES, SLOW_THREADS, STUCK_THREADS } from './recipe-scenarios.ts';
 import { defineScenarios } from './scenarios.ts';
-import { SPRING_DRAINS } from './spring-scenario.ts';
+import { NEXT_KAFKA, SPRING_DRAINS } from './spring-scenario.ts';
 import { useCluster } from './use-cluster.ts';
 
 extendedSuite('an application that drains itself', () => {
@@ -27,6 +27,8 @@ extendedSuite('an application that drains itself', () => {
 
   describe('beside other shutdown hooks', () =>
     defineScenarios([OTHER_HOOKS, ...SPRING_DRAINS, MICRONAUT_DRAIN], () => cluster()));
+
+  describe('with a later Kafka release', () => defineScenarios([NEXT_KAFKA], () => cluster()));
 
   describe('with a slow or stuck thread', () =>
     defineScenarios([...SLOW_THREADS, ...STUCK_THREADS], () => cluster()));

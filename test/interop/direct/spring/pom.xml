@@ -31,4 +31,35 @@
       <artifactId>kafka-streams</artifactId>
     </dependency>
   </dependencies>
+  <profiles>
+    <!-- "mvn -Dlibrary=JAR package" builds an executable jar, in which the library is a nested jar. -->
+    <profile>
+      <id>executable</id>
+      <activation>
+        <property>
+          <name>library</name>
+        </property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.headgate</groupId>
+          <artifactId>headgate-streams</artifactId>
+          <version>1</version>
+          <scope>system</scope>
+          <systemPath>${library}</systemPath>
+        </dependency>
+      </dependencies>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.springframework.boot</groupId>
+            <artifactId>spring-boot-maven-plugin</artifactId>
+            <configuration>
+              <includeSystemScope>true</includeSystemScope>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>
