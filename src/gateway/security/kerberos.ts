@@ -1,26 +1,10 @@
 /** What a gateway can know about a GSSAPI exchange (RFC 4752) without holding any key. */
 
-import type { UpstreamConnection } from '../../upstream/connection.ts';
-import { UpstreamError } from '../../upstream/upstream-error.ts';
-
 /** The layout of a Wrap token (RFC 4121). */
 const WRAP = { id: 0x0504, flags: 2, checksumBytes: 4, rotation: 6, payload: 16 } as const;
 const SEALED_FLAG = 0x02;
 /** The security layer and the buffer size precede the name. */
 const NAME_OFFSET = WRAP.payload + 4;
-
-/**
- * Rejects unless the broker serves requests on this connection. Kafka reports the end of a GSSAPI
- * exchange with an empty token, but passes on any other empty token of its GSS library in the same way.
- *
- * During an exchange, a broker answers Metadata with an error response. Before version 13 that has
- * no error code, so only the broker list is proof.
- */
-export async function confirmLogin(upstream: UpstreamConnection): Promise<void> {
-  const { brokers } = await upstream.request('Metadata', { topics: [] });
-  if (brokers.length === 0)
-    throw new UpstreamError('rejected', 'The upstream broker did not confirm the Kerberos login');
-}
 
 /**
  * Reads the authorization id from the client's last token, which is signed but not encrypted. The

@@ -5,7 +5,7 @@ import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts
 import { ERROR_CODES } from '../../wire/errors.ts';
 import type { ReservedConnection } from '../proxy/client-link.ts';
 import type { Forwarder } from '../proxy/forward.ts';
-import { authorizationId, confirmLogin, principalRemedy } from './kerberos.ts';
+import { authorizationId, principalRemedy } from './kerberos.ts';
 
 type Mechanism = {
   /**
@@ -111,6 +111,19 @@ function relayExchange(
       };
     },
   };
+}
+
+/**
+ * Rejects unless the broker serves requests on this connection. Kafka reports the end of a GSSAPI
+ * exchange with an empty token, but passes on any other empty token of its GSS library in the same way.
+ *
+ * During an exchange, a broker answers Metadata with an error response. Before version 13 that has
+ * no error code, so only the broker list is proof.
+ */
+async function confirmLogin(upstream: UpstreamConnection): Promise<void> {
+  const { brokers } = await upstream.request('Metadata', { topics: [] });
+  if (brokers.length === 0)
+    throw new UpstreamError('rejected', 'The upstream broker did not confirm the Kerberos login');
 }
 
 /** In any message other than `[authzid] NUL user NUL password`, the second field may be the password. */
