@@ -50,7 +50,7 @@ export function usesSasl(values: SettingValues): boolean {
 }
 
 /** Only a cluster can verify these, so they need gateway mode. */
-export const GATEWAY_MECHANISMS: readonly string[] = ['OAUTHBEARER', 'GSSAPI'];
+export const GATEWAY_MECHANISMS: readonly string[] = ['OAUTHBEARER', 'AWS_MSK_IAM', 'GSSAPI'];
 
 export function supportedMechanisms(values: SettingValues): readonly string[] {
   const isGateway = values['upstream.bootstrap.servers'] !== undefined;

@@ -40,6 +40,7 @@ describe('listener security settings', () => {
       ['sasl.users.file=u', 'SASL is off'],
       [`${SASL} sasl.enabled.mechanisms=OAUTHBEARER`, 'OAUTHBEARER is not supported'],
       [`${SASL} sasl.enabled.mechanisms=GSSAPI`, 'GSSAPI is not supported in standalone mode'],
+      [`${SASL} sasl.enabled.mechanisms=AWS_MSK_IAM`, 'IAM is not supported in standalone mode'],
       [`${SASL} ${GATEWAY}`, 'the cluster verifies credentials'],
       [`acl.file=a ${GATEWAY}`, "the cluster's ACLs apply"],
       ['acl.file=a super.users=User:a,User:b', 'semicolons'],
@@ -65,7 +66,7 @@ describe('listener security settings', () => {
   it('enables GSSAPI only in a gateway that lists it in its own setting', () => {
     const gateway = `${GATEWAY} security.protocol=SASL_PLAINTEXT upstream.security.protocol=SASL_PLAINTEXT upstream.sasl.mechanism=PLAIN upstream.sasl.username=u upstream.sasl.password=p`;
     const mechanisms = (settings: string) => resolve(settings).config.security.sasl?.mechanisms;
-    const defaults = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'];
+    const defaults = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER', 'AWS_MSK_IAM'];
     expect([
       mechanisms(gateway),
       mechanisms(`${gateway} listener.name.client.sasl.enabled.mechanisms=GSSAPI`),

@@ -37,7 +37,7 @@ export const listenerSecuritySettings = {
   'sasl.enabled.mechanisms': list<string>(
     [],
     { entries: 'SASL mechanisms' },
-    'The SASL mechanisms that clients may use. If empty, they are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and, in gateway mode, OAUTHBEARER. A gateway also passes GSSAPI (Kerberos) through if it is listed.',
+    'The SASL mechanisms that clients may use. If empty, they are PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and, in gateway mode, OAUTHBEARER and AWS_MSK_IAM. A gateway also passes GSSAPI (Kerberos) through if it is listed.',
   ),
   'connection.authentication.timeout.ms': int(
     10_000,

@@ -34,6 +34,17 @@ const GSSAPI: Mechanism = {
   remedy: principalRemedy,
 };
 
+/** The client sends one signed request, which names an access key but not the principal. */
+const AWS_MSK_IAM: Mechanism = {
+  isComplete: (round) => round === 1,
+  confirm: confirmLogin,
+  userOf: () => undefined,
+  remedy: () =>
+    "With AWS_MSK_IAM, a client signs the gateway's host name, which the broker may refuse. " +
+    "If the client's credentials are valid, set its sasl.mechanism to OAUTHBEARER, with AWS's " +
+    'IAMOAuthBearerLoginCallbackHandler, which signs only the region.',
+};
+
 /** Other mechanisms are refused, because the gateway cannot tell when they have succeeded. */
 const MECHANISMS: ReadonlyMap<string, Mechanism> = new Map([
   ['PLAIN', { isComplete: (round) => round === 1, userOf: plainUser }],
@@ -41,6 +52,7 @@ const MECHANISMS: ReadonlyMap<string, Mechanism> = new Map([
   ['SCRAM-SHA-512', SCRAM],
   ['OAUTHBEARER', { isComplete: (_, response) => response === '', userOf: tokenSubject }],
   ['GSSAPI', GSSAPI],
+  ['AWS_MSK_IAM', AWS_MSK_IAM],
 ]);
 
 const HANDSHAKE_VERSION = 1;
@@ -116,6 +128,7 @@ function relayExchange(
 /**
  * Rejects unless the broker serves requests on this connection. Kafka reports the end of a GSSAPI
  * exchange with an empty token, but passes on any other empty token of its GSS library in the same way.
+ * The broker's side of AWS_MSK_IAM is not public, so a response without an error is no proof either.
  *
  * During an exchange, a broker answers Metadata with an error response. Before version 13 that has
  * no error code, so only the broker list is proof.
@@ -123,7 +136,7 @@ function relayExchange(
 async function confirmLogin(upstream: UpstreamConnection): Promise<void> {
   const { brokers } = await upstream.request('Metadata', { topics: [] });
   if (brokers.length === 0)
-    throw new UpstreamError('rejected', 'The upstream broker did not confirm the Kerberos login');
+    throw new UpstreamError('rejected', 'The upstream broker did not confirm the login');
 }
 
 /** In any message other than `[authzid] NUL user NUL password`, the second field may be the password. */
