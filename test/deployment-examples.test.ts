@@ -135,6 +135,12 @@ describe('the deployment examples', () => {
     });
   });
 
+  it("install the release of AWS's signer with which the token script is tested", () => {
+    const signer = 'aws-msk-iam-sasl-signer-js';
+    const { devDependencies } = JSON.parse(readFileSync(join(projectRoot, 'package.json'), 'utf8'));
+    expect(read('aws-iam/Dockerfile')).to.include(` ${signer}@${devDependencies[signer]} `);
+  });
+
   it('give the chart the type of every setting', () => {
     const types = Object.fromEntries(settingNames.map((name) => [name, settingsByName[name].type]));
     const text = `${JSON.stringify(types, undefined, 2)}\n`;
