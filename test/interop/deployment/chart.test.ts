@@ -55,6 +55,13 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   [{ sasl: { ...SASL, username: '' } }, /SCRAM-SHA-512 needs sasl\.username/],
   [{ sasl: { ...SASL, mechanism: '' } }, /sasl\.mechanism is required/],
   [{ sasl: { mechanism: 'OAUTHBEARER' } }, /needs the setting .*token\.endpoint\.url/],
+  [
+    {
+      sasl: { mechanism: 'OAUTHBEARER' },
+      settings: { 'upstream.sasl.oauthbearer.token.endpoint.url': 'https://example.com/file:' },
+    },
+    /needs the setting .*client\.id.*\n.*needs the setting .*client\.secret/,
+  ],
   [{ tls: { secretName: 'tls', clientAuth: 'required' } }, /clientCaSecret\.name must be set/],
   [{ tls: { clientAuth: 'required', clientCaSecret: SECRET_KEY } }, /tls\.secretName is required/],
   [{ brokers: { tls: { caSecret: SECRET_KEY } } }, /brokers\.tls\.enabled is required/],
@@ -85,6 +92,8 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   ],
   [{ extraEnv: [{ name: 'THREADS', value: 1 }] }, /THREADS=1; expected a string/],
   [{ extraEnv: [{ name: 'NAMESPACE', value: 'a' }] }, /must not have NAMESPACE/],
+  [{ extraContainers: [{ name: 'headgate' }] }, /must not have the name "headgate"/],
+  [{ extraContainers: [{ image: 'a' }] }, /extraContainers/],
   [{ extraVolumes: [{ name: 'secrets' }] }, /must not have the name "secrets"/],
   [{ extraVolumeMounts: [{ name: 'a', mountPath: '/a' }] }, /"a", which is not in extraVolumes/],
   [
@@ -96,18 +105,55 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   ],
 ];
 
+/** An ordinary `.ci/run` cannot install Helm everywhere, so this skips even with TEST_STRICT=1. */
+function skipWithoutHelm(test: Mocha.Context): void {
+  const reason = missingTool('helm');
+  if (reason === undefined) return;
+  console.log(`      skipped: ${reason}`);
+  test.skip();
+}
+
+/** Returns the values under a heading of the chart's README. */
+function readmeValues(heading: string): { readonly extraContainers?: readonly object[] } {
+  const sections = readFileSync(join(CHART, 'README.md'), 'utf8').split(/^## /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  return parse(/^```yaml\n(.*?)^```$/ms.exec(section)?.[1] ?? expect.fail(`No values: ${heading}`));
+}
+
 describe('kubernetes.yaml', () => {
   it('is what the Helm chart renders', async function () {
-    // An ordinary `.ci/run` cannot install Helm everywhere, so this skips even with TEST_STRICT=1.
-    const reason = missingTool('helm');
-    if (reason !== undefined) {
-      console.log(`      skipped: ${reason}`);
-      this.skip();
-    }
+    skipWithoutHelm(this);
     const written = parseManifest(readFileSync(join(CHART, '../kubernetes.yaml'), 'utf8'));
     expect(written, 'run the command in example-values.yaml').to.have.deep.members([
       ...(await renderChart({})),
     ]);
+  });
+});
+
+describe("the values in the chart's README", () => {
+  const secrets = { ...SECRETS, 'headgate-tls': SECRETS.tls };
+
+  it('give Headgate the token file that a second container renews, for AWS IAM', async function () {
+    skipWithoutHelm(this);
+    const values = readmeValues('AWS IAM');
+    const manifest = await renderChart(values);
+    expect(await podSettings(manifest, secrets)).to.include({
+      'security.protocol': 'SASL_SSL',
+      'upstream.security.protocol': 'SASL_SSL',
+      'upstream.sasl.mechanism': 'OAUTHBEARER',
+      'upstream.sasl.oauthbearer.token.endpoint.url': 'file:///run/aws-iam/token',
+    });
+    const { spec } = findObject(manifest, 'Deployment').spec.template;
+    expect(spec.containers.slice(1)).to.deep.equal(values.extraContainers);
+    const volumeMounts = [{ name: 'aws-iam', mountPath: '/run/aws-iam' }];
+    expect(spec).to.containSubset({
+      serviceAccountName: 'headgate',
+      volumes: [{ name: 'aws-iam', emptyDir: { medium: 'Memory' } }],
+      containers: [
+        { name: 'headgate', volumeMounts },
+        { name: 'renew-token', volumeMounts, args: ['eu-west-1', '/run/aws-iam/token'] },
+      ],
+    });
   });
 });
 

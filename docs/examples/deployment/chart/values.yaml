@@ -42,7 +42,7 @@ tls:
 # Headgate's own login. It also turns SASL on for clients, whose logins the brokers verify.
 sasl:
   # PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. OAUTHBEARER takes its upstream.sasl.oauthbearer.* settings
-  # from `settings` and `secretSettings`.
+  # from `settings` and `secretSettings`. A token file, as for AWS IAM, needs only its file: URL.
   mechanism: ""
   username: ""
   passwordSecret: { name: "", key: password }
@@ -122,6 +122,8 @@ securityContext: {}
 extraEnv: []
 extraVolumeMounts: []
 extraVolumes: []
+# Containers beside Headgate's, such as one that renews a token. securityContext does not apply to them.
+extraContainers: []
 
 # NAME, which defaults to the release's name, followed by "-headgate" unless it contains that word.
 fullnameOverride: ""

@@ -148,6 +148,9 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
           {{- end }}
+        {{- with .Values.extraContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       {{- if or $mounted .Values.extraVolumes }}
       volumes:
         {{- if $mounted }}

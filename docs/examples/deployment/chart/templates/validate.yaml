@@ -126,7 +126,11 @@ Every client would get the rights of Headgate's client certificate. Set sasl.mec
 
 {{- if hasKey $all "upstream.sasl.jaas.config" }}
 {{- else if eq $v.sasl.mechanism "OAUTHBEARER" }}
-{{- range list "token.endpoint.url" "client.credentials.client.id" "client.credentials.client.secret" }}
+{{- $required := list "token.endpoint.url" }}
+{{- if not (get $all "upstream.sasl.oauthbearer.token.endpoint.url" | lower | hasPrefix "file:") }}
+{{- $required = concat $required (list "client.credentials.client.id" "client.credentials.client.secret") }}
+{{- end }}
+{{- range $required }}
 {{- if not (get $all (print "upstream.sasl.oauthbearer." .)) }}
 sasl.mechanism OAUTHBEARER needs the setting upstream.sasl.oauthbearer.{{ . }}.
 {{- end }}
@@ -168,6 +172,11 @@ extraEnv has {{ .name }}. Put Headgate's settings into settings or secretSetting
 extraEnv has {{ .name }}={{ toJson .value }}; expected a string. Quote it, or use --set-string.
 {{- else if eq .name "NAMESPACE" }}
 extraEnv must not have NAMESPACE, which the chart sets.
+{{- end }}
+{{- end }}
+{{- range $v.extraContainers }}
+{{- if eq .name "headgate" }}
+extraContainers must not have the name "headgate", which the chart uses.
 {{- end }}
 {{- end }}
 {{- $volumes := list }}
