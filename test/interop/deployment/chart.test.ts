@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { parse, stringify } from 'yaml';
@@ -14,8 +14,14 @@ import {
   VARIANTS,
 } from '../../support/kubernetes/samples.ts';
 import { missingTool, requireTools } from '../../support/prerequisites.ts';
+import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
 const SECRET_KEY = { name: 'kafka', key: 'password' };
+const CLIENT_KEYS = {
+  tls: { secretName: 'tls', clientAuth: 'required', clientCaSecret: SECRET_KEY },
+  brokers: { tls: { enabled: true, clientSecretName: 'kafka' } },
+  settings: { 'gateway.client.keys.dir': '/run/keys' },
+};
 
 /** Values that cannot work, and what the error must say. */
 const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
@@ -65,7 +71,21 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   [{ tls: { secretName: 'tls', clientAuth: 'required' } }, /clientCaSecret\.name must be set/],
   [{ tls: { clientAuth: 'required', clientCaSecret: SECRET_KEY } }, /tls\.secretName is required/],
   [{ brokers: { tls: { caSecret: SECRET_KEY } } }, /brokers\.tls\.enabled is required/],
-  [{ brokers: { tls: { enabled: true, clientSecretName: 'kafka' } } }, /shared\.identity=true/],
+  [{ brokers: CLIENT_KEYS.brokers }, /client\.keys\.dir.*sasl\.mechanism.*shared\.identity=true/],
+  [{ ...CLIENT_KEYS, tls: {} }, /keys\.dir needs a certificate from every client/],
+  [
+    { ...CLIENT_KEYS, tls: { ...CLIENT_KEYS.tls, clientAuth: 'requested' } },
+    /keys\.dir needs a certificate .* tls\.clientAuth=required/,
+  ],
+  [{ ...CLIENT_KEYS, brokers: {} }, /keys\.dir needs TLS to the brokers/],
+  [{ ...CLIENT_KEYS, sasl: SASL }, /keys\.dir and sasl\.mechanism are both set/],
+  [
+    {
+      ...CLIENT_KEYS,
+      settings: { ...CLIENT_KEYS.settings, 'gateway.allow.shared.identity': true },
+    },
+    /keys\.dir .* excludes a shared identity/,
+  ],
   [{ admin: { readTokenSecret: SECRET_KEY } }, /readTokenSecret needs admin\.tokenSecret\.name/],
   [{ admin: { tokenSecret: SECRET_KEY, readTokenSecret: SECRET_KEY } }, /must differ/],
   [{ settings: { 'log.levle': 'debug' } }, /settings has the unknown setting "log\.levle"/],
@@ -113,11 +133,11 @@ function skipWithoutHelm(test: Mocha.Context): void {
   test.skip();
 }
 
-/** Returns the values under a heading of the chart's README. */
-function readmeValues(heading: string): { readonly extraContainers?: readonly object[] } {
+/** Returns the blocks of values under a heading of the chart's README. */
+function readmeBlocks(heading: string): readonly string[] {
   const sections = readFileSync(join(CHART, 'README.md'), 'utf8').split(/^## /m);
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? '';
-  return parse(/^```yaml\n(.*?)^```$/ms.exec(section)?.[1] ?? expect.fail(`No values: ${heading}`));
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? expect.fail(heading);
+  return [...section.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, block = '']) => block);
 }
 
 describe('kubernetes.yaml', () => {
@@ -131,11 +151,47 @@ describe('kubernetes.yaml', () => {
 });
 
 describe("the values in the chart's README", () => {
-  const secrets = { ...SECRETS, 'headgate-tls': SECRETS.tls };
+  const names = ['headgate-tls', 'headgate-kafka', 'kafka-ca', 'kafka-clients-ca'];
+  const secrets = { ...SECRETS, ...Object.fromEntries(names.map((name) => [name, SECRETS.tls])) };
+  const CERTIFICATES = 'A certificate for each application';
+
+  it("mount each application's Secret in a subdirectory of the client keys", async function () {
+    skipWithoutHelm(this);
+    const [values = ''] = readmeBlocks(CERTIFICATES);
+    const manifest = await renderChart(parse(values));
+    expect(await podSettings(manifest, secrets)).to.include({
+      'security.protocol': 'SSL',
+      'ssl.client.auth': 'required',
+      'upstream.security.protocol': 'SSL',
+      'gateway.client.keys.dir': '/run/keys',
+      'gateway.allow.shared.identity': false,
+    });
+    for (const secretName of ['orders', 'billing']) {
+      const name = `key-${secretName}`;
+      expect(findObject(manifest, 'Deployment').spec.template.spec).to.containSubset({
+        volumes: [{ name, secret: { secretName } }],
+        containers: [{ volumeMounts: [{ name, mountPath: `/run/keys/${secretName}` }] }],
+      });
+    }
+  });
+
+  it("take Headgate's own certificate from the key store of a Strimzi user", async function () {
+    skipWithoutHelm(this);
+    const [values = '', changes = ''] = readmeBlocks(CERTIFICATES);
+    const manifest = await inTemporaryFolder((folder) => {
+      writeFileSync(join(folder, 'changes.yaml'), changes);
+      return renderChart(parse(values), { flags: ['--values', join(folder, 'changes.yaml')] });
+    });
+    const variables = containerOf(manifest).env.map(({ name }) => name);
+    expect(variables.filter((name) => name.includes('KEYSTORE'))).to.deep.equal([
+      'HEADGATE_UPSTREAM_SSL_KEYSTORE_LOCATION',
+      'HEADGATE_UPSTREAM_SSL_KEYSTORE_PASSWORD',
+    ]);
+  });
 
   it('give Headgate the token file that a second container renews, for AWS IAM', async function () {
     skipWithoutHelm(this);
-    const values = readmeValues('AWS IAM');
+    const values = parse(readmeBlocks('AWS IAM').join(''));
     const manifest = await renderChart(values);
     expect(await podSettings(manifest, secrets)).to.include({
       'security.protocol': 'SASL_SSL',

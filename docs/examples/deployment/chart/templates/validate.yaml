@@ -120,8 +120,22 @@ secretSettings must have both admin.ssl.certificate.location and admin.ssl.key.l
 {{- if and $hasKeyStore $v.brokers.tls.clientSecretName }}
 brokers.tls.clientSecretName and upstream.ssl.keystore.location are both set. Remove one of them.
 {{- end }}
-{{- if and (or $hasKeyStore $v.brokers.tls.clientSecretName) (not $v.sasl.mechanism) (ne (get $all "gateway.allow.shared.identity" | lower) "true") }}
-Every client would get the rights of Headgate's client certificate. Set sasl.mechanism, or accept this with gateway.allow.shared.identity=true in settings.
+{{- $sharesIdentity := eq (get $all "gateway.allow.shared.identity" | lower) "true" }}
+{{- if get $all "gateway.client.keys.dir" }}
+{{- if not (and $v.tls.secretName (eq $v.tls.clientAuth "required")) }}
+gateway.client.keys.dir needs a certificate from every client. Set tls.secretName, tls.clientAuth=required and tls.clientCaSecret.
+{{- end }}
+{{- if not $v.brokers.tls.enabled }}
+gateway.client.keys.dir needs TLS to the brokers. Set brokers.tls.enabled=true.
+{{- end }}
+{{- if $v.sasl.mechanism }}
+gateway.client.keys.dir and sasl.mechanism are both set, but the brokers identify clients either by certificate or by SASL. Remove one of them.
+{{- end }}
+{{- if $sharesIdentity }}
+gateway.client.keys.dir gives each client its own rights, so it excludes a shared identity. Remove gateway.allow.shared.identity from settings.
+{{- end }}
+{{- else if and (or $hasKeyStore $v.brokers.tls.clientSecretName) (not $v.sasl.mechanism) (not $sharesIdentity) }}
+Every client would get the rights of Headgate's client certificate. Give Headgate a key for each application with gateway.client.keys.dir in settings, set sasl.mechanism, or accept this with gateway.allow.shared.identity=true in settings.
 {{- end }}
 
 {{- if hasKey $all "upstream.sasl.jaas.config" }}
