@@ -16,6 +16,7 @@ import { ERROR_CODES } from '../../wire/errors.ts';
 import { delayDeniedUpdate } from '../direct/denied-update.ts';
 import { altersLocalConfig, describesLocalConfig } from '../handlers/configs.ts';
 import { requestedGroups } from '../handlers/offset-fetches.ts';
+import type { ClusterAuthorizer } from './cluster-authorizer.ts';
 
 const { GROUP_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED } = ERROR_CODES;
 
@@ -28,7 +29,11 @@ type Context = {
   readonly deniedGroups: ReadonlySet<string>;
 };
 
-type DenialContext = { readonly coordinator: GroupCoordinator; readonly request: IncomingRequest };
+type DenialContext = {
+  readonly coordinator: GroupCoordinator;
+  readonly authorizer: Pick<ClusterAuthorizer, 'deniesTransactionalId'>;
+  readonly request: IncomingRequest;
+};
 
 type AccessRule<N extends GroupApi> = {
   /** Lists the rights to probe. The list is empty if the request is only forwarded. */
@@ -104,7 +109,15 @@ export const ACCESS_RULES: { readonly [N in GroupApi]: AccessRule<N> } = {
   },
 
   OffsetCommit: { rights: onOffsets, deny: denyOffsets, isRechecked: false },
-  TxnOffsetCommit: { rights: onOffsets, deny: denyOffsets, isRechecked: false },
+  TxnOffsetCommit: {
+    rights: onOffsets,
+    // Kafka checks the transactional id first. An allowed commit meets that check when it is forwarded.
+    deny: async (body, denied, handle, { authorizer, request }) =>
+      namesOf(denied, 'GROUP').size > 0 && (await authorizer.deniesTransactionalId(request, body))
+        ? ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        : denyOffsets(body, denied, handle),
+    isRechecked: false,
+  },
   OffsetDelete: { rights: onOffsets, deny: denyOffsets, isRechecked: false },
   // The offsets come from the cluster, which checks the topics.
   OffsetFetch: {

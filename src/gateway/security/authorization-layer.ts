@@ -168,7 +168,7 @@ export class AuthorizationLayer {
       body,
       denied,
       (allowed) => respondLocally(handler, api, request, allowed as RequestInput<N>),
-      { coordinator: this.#deps.coordinator(), request },
+      { coordinator: this.#deps.coordinator(), authorizer: this.#deps.authorizer, request },
     );
     return typeof response === 'number'
       ? replyWithError(api, request, response)

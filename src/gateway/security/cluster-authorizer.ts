@@ -11,6 +11,7 @@ import type { SecurityRecorder } from '../../security/security-recorder.ts';
 import type { IncomingConnection, IncomingRequest } from '../../server/dispatch.ts';
 import type { Authorizer, Requester } from '../../server/security/authorizer.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
+import type { RequestOf } from '../../wire/apis.ts';
 import type { Forwarder } from '../proxy/forward.ts';
 import { type ProbeResult, Probes } from './probes.ts';
 import { type Verdict, VerdictCache } from './verdict-cache.ts';
@@ -192,6 +193,21 @@ export class ClusterAuthorizer implements Authorizer {
       }
     }
     return this.fetch(request, missing);
+  }
+
+  /** Whether the cluster denies WRITE on a commit's transactional id. It is false without a response. */
+  async deniesTransactionalId(
+    { connection, clientId }: IncomingRequest,
+    { transactionalId, groupId }: RequestOf<'TxnOffsetCommit'>,
+  ): Promise<boolean> {
+    const { forwarder, clock, isApacheKafka } = this.#deps;
+    const probes = new Probes(forwarder.link(connection), clientId, isApacheKafka);
+    const probing = probes
+      .deniesTransactionalId(transactionalId, groupId)
+      .catch((error: unknown) => {
+        if (!(error instanceof UpstreamError)) throw error;
+      });
+    return (await withTimeout(clock, PROBE_TIMEOUT_MS, probing)) === true;
   }
 
   /** Whether the client was allowed to read or describe the group in its current session. */

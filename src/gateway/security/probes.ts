@@ -35,6 +35,8 @@ const TOPIC_VISIBLE = [
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
   ERROR_CODES.INVALID_TOPIC_EXCEPTION,
 ];
+/** Every supported broker has this version. It names its topics, and adds none to a transaction. */
+const TXN_COMMIT_VERSION = 3;
 /** Brokers append a UUID to every classic member id, so this id matches no member. */
 const PROBE_MEMBER = { generationId: -1, memberId: 'headgate-authorization-probe' };
 
@@ -95,6 +97,25 @@ export class Probes {
       const bits = bitFields.get(groupId);
       return bits === undefined ? undefined : fromBitField(bits, operation) === 'allowed';
     };
+  }
+
+  /**
+   * Whether the client lacks WRITE on a transactional id. The commit names no valid topic, so the
+   * broker answers it without asking any coordinator.
+   *
+   * @throws UpstreamError
+   */
+  async deniesTransactionalId(transactionalId: string, groupId: string): Promise<boolean> {
+    const topics = [{ name: '', partitions: [{ partitionIndex: 0 }] }];
+    const body = { transactionalId, groupId, memberId: PROBE_MEMBER.memberId, topics };
+    const response = await this.#link.request(
+      'TxnOffsetCommit',
+      body,
+      TXN_COMMIT_VERSION,
+      this.#clientId,
+    );
+    const errorCode = response.topics[0]?.partitions[0]?.errorCode;
+    return errorCode === ERROR_CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
   }
 
   async #topics(operation: Operation, names: readonly string[]): Promise<ProbeResult[]> {
