@@ -31,7 +31,8 @@ import {
   pauseOf,
   taskPauseOf,
 } from './pause-account.ts';
-import { type RemainingRecords, RestorationWatch, remainingRecords } from './restoration-watch.ts';
+import { type Restorations, readRestorations } from './restoration-report.ts';
+import { RestorationWatch } from './restoration-watch.ts';
 
 export type MeasuredPause = Omit<EventOf<'pauseMeasured'>, 'type'>;
 
@@ -361,10 +362,10 @@ function newOwner(heardAtMs: number): Owner {
   return { tasks: new Map(), applied: undefined, heardAtMs };
 }
 
-function newReport({ applied }: Owner, state: MemberTransientState): RemainingRecords | undefined {
+function newReport({ applied }: Owner, state: MemberTransientState): Restorations | undefined {
   const isApplied =
     applied?.taskOffsets === state.taskOffsets && applied.taskEndOffsets === state.taskEndOffsets;
-  return isApplied ? undefined : remainingRecords(state);
+  return isApplied ? undefined : readRestorations(state);
 }
 
 /** Whether an entry removes a member without a request from that member. */

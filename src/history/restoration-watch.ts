@@ -1,27 +1,9 @@
-import { lagBetween, offsetsByTask } from '../../machines/model/lag.ts';
-import type { MemberTransientState } from '../../machines/model/transient-state.ts';
+import type { Restorations } from './restoration-report.ts';
 
 /** A client acknowledges a task before it opens it. Until this much later, a report may omit it. */
 const OPENING_MAX_MS = 2_000;
 
 type Sample = { readonly atMs: number; readonly lag: number };
-
-/** The changelog records that remain for each task that a report shows as not yet running. */
-export type RemainingRecords = ReadonlyMap<string, number | undefined>;
-
-/** A client omits a running task from both lists. An end offset that is reached may be left over. */
-export function remainingRecords(state: MemberTransientState): RemainingRecords {
-  const remaining = new Map<string, number | undefined>();
-  if (state.taskEndOffsets.length === 0) return remaining;
-  const offsets = offsetsByTask(state.taskOffsets, () => true);
-  for (const [task, end] of offsetsByTask(state.taskEndOffsets, () => true)) {
-    if (!offsets.has(task)) continue;
-    const lag = lagBetween(offsets.get(task), end);
-    if (lag === undefined) remaining.set(task, undefined);
-    else if (lag > 0n) remaining.set(task, Number(lag));
-  }
-  return remaining;
-}
 
 /** Deduces from its owner's heartbeats when a newly assigned stateful task began to run. */
 export class RestorationWatch {
@@ -41,10 +23,10 @@ export class RestorationWatch {
    * Applies a report. A restoration ends between two reports, which can be a minute apart, so its
    * end is estimated from its speed.
    */
-  report(task: string, remaining: RemainingRecords, reportedAtMs: number): void {
+  report(task: string, restorations: Restorations, reportedAtMs: number): void {
     if (this.#isRevoked) return;
-    this.#isRestoring = remaining.has(task);
-    const lag = remaining.get(task);
+    const { hasOffset = false, records: lag } = restorations.get(task) ?? {};
+    this.#isRestoring = hasOffset;
     this.#extendTo(this.#isRestoring ? reportedAtMs : Math.min(reportedAtMs, this.#endMs ?? 0));
     this.#latest = lag === undefined ? undefined : { atMs: this.pausedUntilMs, lag };
     if (this.#first === undefined || (lag ?? 0) > this.#first.lag) this.#first = this.#latest;

@@ -10,10 +10,10 @@ import type { JudgedTask, Progress, TaskLag } from '../../../lag/types.ts';
 import { type Circumstances, judgeTask } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import {
-  isConclusive,
   ongoingRestorations,
   type ReportContext,
   type RestorationReport,
+  showsPause,
 } from './restoring-tasks.ts';
 import { pollPeriodMaxMs, showsSlowThread } from './slow-threads.ts';
 import {
@@ -81,7 +81,7 @@ export function* judgeStreamsGroup(
   const reports = new Map(
     yield* mapInSteps(yield* ongoingRestorations(context), ([task, report]) => {
       const movedAtMs = moves?.get(task)?.lastAtMs;
-      return [task, { ...report, isConclusive: isConclusive(report, movedAtMs, context) }] as const;
+      return [task, { ...report, isConclusive: showsPause(report, movedAtMs, context) }] as const;
     }),
   );
   const restoring = new Map([...reports].filter(([, report]) => report.isConclusive));
