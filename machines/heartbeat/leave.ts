@@ -7,6 +7,7 @@ import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
+import { LEFT_TEMPORARILY, REQUESTED_SHUTDOWN } from '../model/member-steps.ts';
 import { hasStandbyTakeovers } from '../model/takeover.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
@@ -58,7 +59,7 @@ export function decideLeave(
     vouchForThreads(builder, member);
     leaveTemporarily(builder, member);
     builder.explain(
-      `${member.memberId} left temporarily: instance ${member.instanceId} keeps its tasks`,
+      `${member.memberId}${LEFT_TEMPORARILY}instance ${member.instanceId} keeps its tasks`,
     );
     cancelDeferral(builder, member.memberId);
   }
@@ -69,5 +70,5 @@ export function decideLeave(
 export function recordShutdownRequest(builder: DecisionBuilder, request: HeartbeatRequest): void {
   if (!request.shutdownApplication || builder.transient.shutdownRequestedBy !== undefined) return;
   builder.updateTransient({ shutdownRequestedBy: request.memberId });
-  builder.explain(`${request.memberId} requested an application shutdown`);
+  builder.explain(`${request.memberId}${REQUESTED_SHUTDOWN}`);
 }

@@ -43,6 +43,10 @@ export function factsOf(step: MemberStep): LineFacts {
   return { kind: type === 'assigned' || type === 'revoked' ? type : 'note', tasks };
 }
 
+/** The history finds these two steps by their words, which stored entries of earlier releases also have. */
+export const LEFT_TEMPORARILY = ' left temporarily: ';
+export const REQUESTED_SHUTDOWN = ' requested an application shutdown';
+
 /** The trigger of a plain join, which is not stored either. */
 export function joinText(name: string): string {
   return `${name} joined the group`;

@@ -11,6 +11,7 @@ import { phaseOf } from '../../machines/membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../../machines/membership/static-member.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
+import { REQUESTED_SHUTDOWN } from '../../machines/model/member-steps.ts';
 import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
 import { describeTransition } from './describe-transition.ts';
@@ -255,7 +256,7 @@ function mentionedIdsIn(
 /** The request changes no record, so only the decision's explanation shows it. */
 function shutdownRequesterIn({ memberId, because, names }: UnwordedEntry): MemberRef | undefined {
   const isRequest = because.some(
-    (line) => typeof line === 'string' && line.endsWith(' requested an application shutdown'),
+    (line) => typeof line === 'string' && line.endsWith(REQUESTED_SHUTDOWN),
   );
   if (!isRequest || memberId === null) return undefined;
   return names?.find((member) => member.memberId === memberId) ?? { memberId, name: memberId };

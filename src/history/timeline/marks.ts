@@ -2,7 +2,7 @@
 
 import type { JournalEntry } from '../../../actors/ports.ts';
 import type { MemberIdentity } from '../../../machines/explain/events.ts';
-import { joinText } from '../../../machines/model/member-steps.ts';
+import { joinText, LEFT_TEMPORARILY } from '../../../machines/model/member-steps.ts';
 import { formatCount } from '../../lib/format.ts';
 import { withNames } from '../member-names.ts';
 import type { TimelineMark } from './types.ts';
@@ -24,7 +24,7 @@ export function departureText(entry: JournalEntry, memberId: string | null): str
 /** A static member that shuts down has no event, so only this line shows that its leave was accepted. */
 export function temporaryLeaveText(entry: JournalEntry): string | undefined {
   if (entry.cause !== 'leave') return undefined;
-  const line = entry.because.find((each) => each.includes(' left temporarily: '));
+  const line = entry.because.find((each) => each.includes(LEFT_TEMPORARILY));
   return line && withNames(line, entry.names, entry.processNames);
 }
 

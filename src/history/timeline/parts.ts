@@ -1,16 +1,13 @@
 /**
- * Combines a task's owners with its measured pauses into the bars of its row.
- *
- * For example, an owner crashes at 0 s and is removed at 45 s. The task is assigned at 46 s, and
- * restored at 60 s. The measured pause, from 0 to 60 s, is cut out of both owners' bars. Without that
- * measurement, only the second without an owner is known, and is shown as a lower bound.
+ * Combines a task's owners with its measured pauses into the bars of its row. A stop without a
+ * measured pause is shown as a lower bound. `survey.ts` defines the terms.
  */
 
 import type { JournalEntry } from '../../../actors/ports.ts';
 import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { taskHistory } from '../task-history.ts';
 import type { Span } from './ownership.ts';
-import { gapsOf, isOpen, mergeStops, pausePart } from './stops.ts';
+import { isOpen, mergeStops, pausePart, vacanciesOf } from './stops.ts';
 import { overlaps, type Survey } from './survey.ts';
 import type { Period, TimelinePart } from './types.ts';
 
@@ -39,7 +36,9 @@ export function* partsOf(
       .slice(-SPANS_MAX);
   const spans = shown(all);
   const measured = [...(survey.pauses.get(task)?.values() ?? [])];
-  const stops = shown(mergeStops([...measured, ...all.flatMap((span) => gapsOf(span, survey))]));
+  const stops = shown(
+    mergeStops([...measured, ...all.flatMap((span) => vacanciesOf(span, survey))]),
+  );
   const pauses = yield* mapInSteps(stops, (stop) => pausePart(task, stop, survey));
   const last = all.at(-1);
   const silentMs =
@@ -59,7 +58,7 @@ export function* partsOf(
     ...stops
       .filter(
         (stop) =>
-          stop.measured.length === 0 && stop.gaps[0]?.causes[0]?.cause === 'session expired',
+          stop.measured.length === 0 && stop.vacancies[0]?.causes[0]?.cause === 'session expired',
       )
       .map(({ startMs }) => unknown(startMs - survey.sessionTimeoutMs, startMs, UNKNOWN.expired)),
     ...measured

@@ -15,16 +15,16 @@ const NOT_READY = 'The group was NotReady, usually because of a missing or misco
 const UNMEASURED =
   'Only the time without an owner is known. The whole pause was not recorded, or was not among the longest of its rebalance';
 
-/** An unbroken time in which a task did not run. A gap is a time without a running owner. */
-type Stop = { startMs: number; endMs: number; measured: TaskPause[]; gaps: Span[] };
+/** An unbroken time in which a task did not run. `survey.ts` defines the terms. */
+type Stop = { startMs: number; endMs: number; measured: TaskPause[]; vacancies: Span[] };
 
 /** Only the tracker knows that a pause still lasts. A stored list can predate a failover. */
 export function isOpen(pause: TaskPause, { unrecorded }: Survey): boolean {
   return pause.isOpen === true && unrecorded.includes(pause);
 }
 
-/** A static member keeps its tasks when it shuts down, so an active span can have gaps too. */
-export function gapsOf(span: Span, { absences }: Survey): Span[] {
+/** A static member keeps its tasks when it shuts down, so an active span can have vacancies too. */
+export function vacanciesOf(span: Span, { absences }: Survey): Span[] {
   if (span.kind !== 'active') return span.kind === 'unowned' ? [span] : [];
   return (absences.get(span.member?.memberId ?? null) ?? [])
     .filter(({ leave }) => leave.atMs >= span.startMs && leave.atMs <= span.endMs)
@@ -41,18 +41,18 @@ export function mergeStops(periods: readonly (TaskPause | Span)[]): Stop[] {
   for (const period of periods.toSorted((a, b) => a.startMs - b.startMs)) {
     const { startMs, endMs } = period;
     if (startMs > (stops.at(-1)?.endMs ?? -Infinity))
-      stops.push({ startMs, endMs: startMs, measured: [], gaps: [] });
+      stops.push({ startMs, endMs: startMs, measured: [], vacancies: [] });
     const stop = stops.at(-1) as Stop;
     stop.endMs = Math.max(stop.endMs, endMs);
     if ('task' in period) stop.measured.push(period);
-    else stop.gaps.push(period);
+    else stop.vacancies.push(period);
   }
   return stops;
 }
 
 /** Says why a task stopped, and how a later owner left before the task ran again. */
-function causeOf(task: string, gaps: readonly Span[]): string {
-  const [first] = gaps;
+function causeOf(task: string, vacancies: readonly Span[]): string {
+  const [first] = vacancies;
   if (first === undefined) return 'The journal does not show the cause';
   const departureOf = ({ causes: [release], member }: Span): string | undefined =>
     release && departureText(release, member?.memberId ?? null);
@@ -62,18 +62,18 @@ function causeOf(task: string, gaps: readonly Span[]): string {
   const revocation = first.causes[0]?.state === 'NotReady' ? NOT_READY : move?.cause;
   const cause = departureOf(first) ?? revocation ?? 'The task was revoked';
   // The removal of an absent static member is not a second departure.
-  const later = gaps.find(
-    (gap) => gap !== first && gap.causes[0] !== first.endedBy && departureOf(gap),
+  const later = vacancies.find(
+    (each) => each !== first && each.causes[0] !== first.endedBy && departureOf(each),
   );
   return later ? `${cause}, and then ${departureOf(later)}` : cause;
 }
 
 export function pausePart(
   task: string,
-  { startMs, endMs, measured, gaps }: Stop,
+  { startMs, endMs, measured, vacancies }: Stop,
   survey: Survey,
 ): TimelinePart {
-  const last = gaps.at(-1);
+  const last = vacancies.at(-1);
   const lasts =
     measured.some((pause) => isOpen(pause, survey)) ||
     (last !== undefined && last.endedBy === undefined);
@@ -82,12 +82,12 @@ export function pausePart(
   const isMeasured = measured.length > 0;
   const estimate = measured.some(({ isEstimate }) => isEstimate) ? 'estimate' : undefined;
   const reasons = [
-    causeOf(task, gaps),
-    ...(startMs < (gaps[0]?.startMs ?? 0)
+    causeOf(task, vacancies),
+    ...(startMs < (vacancies[0]?.startMs ?? 0)
       ? ["The pause counts from the owner's last sign of life"]
       : []),
     ...taskHistory(
-      [...new Set(gaps.slice(-MOVES_MAX).flatMap(({ endedBy }) => endedBy ?? []))],
+      [...new Set(vacancies.slice(-MOVES_MAX).flatMap(({ endedBy }) => endedBy ?? []))],
       task,
     )
       .filter(({ kind }) => kind === 'moved' || kind === 'assigned')

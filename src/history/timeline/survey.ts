@@ -1,4 +1,22 @@
-/** Reads what all rows of a timeline share from a group's journal: its pauses, marks and names. */
+/**
+ * Reads what all rows of a timeline share from a group's journal: its pauses, marks and names.
+ *
+ * The journal says who owned a task, and the pause tracker says when the task stood still. Neither
+ * is complete, so a timeline combines both, and draws as unknown what neither can tell.
+ *
+ * - The *survey* is the result of this one pass over the journal.
+ * - A *span* is a time in which a task had one owner, no owner, or a warm-up on one member.
+ * - A *vacancy* is a span without a running owner: the task had none, or its static member was away.
+ * - A *stop* is an unbroken run of vacancies and measured pauses. It is drawn as one pause.
+ * - A *gap* is the reason why a measured pause can be longer than its figure.
+ * - A *hole* is a time whose journal entries were lost.
+ * - A *cover* is a pause or an unknown time, which is cut out of the bars of the task's owners.
+ *
+ * For example, `a` crashes at 0 s and is removed at 45 s, and `b` gets its task at 46 s and restores
+ * it until 60 s. The task has three spans, of which that from 45 to 46 s is a vacancy. The measured
+ * pause lasts from 0 to 60 s. Both make one stop, which covers the end of the bar of `a` and the start
+ * of the bar of `b`.
+ */
 
 import type { JournalEntry } from '../../../actors/ports.ts';
 import type { MemberIdentity, MemberRef, TaskPause } from '../../../machines/explain/events.ts';
