@@ -11,12 +11,16 @@ import type { AssignorFallback } from '../machines/model/assignors.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../machines/model/changelog-sizes.ts';
 import type { Group, GroupState } from '../machines/model/group.ts';
 import type { LineFacts } from '../machines/model/line-facts.ts';
+import type { Member } from '../machines/model/member.ts';
 import type { Line } from '../machines/model/member-steps.ts';
 import type { PatternSearch } from '../machines/model/patterns.ts';
 import type { GroupSettings } from '../machines/model/settings.ts';
 import type { TopicsView } from '../machines/model/topics.ts';
 import type { CreatableTopic } from '../machines/model/topology.ts';
-import type { GroupTransientState } from '../machines/model/transient-state.ts';
+import type {
+  GroupTransientState,
+  MemberTransientState,
+} from '../machines/model/transient-state.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
 
 /** The source of time and scheduling. Tests substitute a manual clock. */
@@ -226,6 +230,8 @@ export type DecisionCause =
   | 'open transaction'
   /** No decision: the history has seen the last task of a pause run again. */
   | 'tasks resumed'
+  /** No decision: the history records the progress of a pause that still lasts. */
+  | 'tasks paused'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'
   | 'rebalance'
@@ -280,6 +286,8 @@ export type JournalDraft = UnwordedEntry & { readonly change?: GroupChange };
 /** Stores the decision history, bounded by age and size. Writing never delays a response. */
 export interface JournalPort {
   write(draft: JournalDraft): void;
+  /** Receives each new report that has end offsets, which writes no entry. Never throws. */
+  reported?(groupId: string, member: Member, state: MemberTransientState): void;
 }
 
 /** Limits how long an instance may serve shards that other instances can take over. */

@@ -67,6 +67,7 @@ export class DecisionExecutor {
       this.updateTotals(before, entry);
       if (batch !== undefined) this.#log.addBatch(groupId, before, batch);
       if (isRebalance(cause, before, entry)) this.#env.metrics.rebalanced();
+      if (memberId !== null) this.#publishReport(memberId, before, entry);
     }
     const entry = this.#log.get(groupId);
     if (because.length > 0 || pendingExplanation !== undefined) {
@@ -121,6 +122,18 @@ export class DecisionExecutor {
     this.#env.groupLimits?.memory.groupChanged(before, after);
     this.#env.shortIntervalMembers.count +=
       (after?.transient.shortIntervalMembers ?? 0) - (before?.transient.shortIntervalMembers ?? 0);
+  }
+
+  /** Passes on a report that can show a restoration. A member whose tasks all run has no end offsets. */
+  #publishReport(memberId: string, before: GroupEntry | undefined, after: GroupEntry): void {
+    const state = after.transient.members.get(memberId);
+    if (state === undefined || state.taskEndOffsets.length === 0) return;
+    const previous = before?.transient.members.get(memberId);
+    const isUnchanged =
+      previous?.taskOffsets === state.taskOffsets &&
+      previous.taskEndOffsets === state.taskEndOffsets;
+    const member = isUnchanged ? undefined : after.group?.members.get(memberId);
+    if (member !== undefined) this.#env.journal.reported?.(after.groupId, member, state);
   }
 
   /** Waits for a target's analysis, reports its quality metrics and builds its journal entry. */

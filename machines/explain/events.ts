@@ -111,6 +111,8 @@ export type TaskPause = {
   readonly isEstimate?: true;
   /** Present if the task had yet to be seen running. It stood still at least until `endMs`. */
   readonly isOpen?: true;
+  /** Present if the task was found restoring after its group was loaded, so it may have stopped earlier. */
+  readonly followsLoad?: true;
   /** Why the task can have stood still for longer. */
   readonly gap?: PauseGap;
 };
@@ -211,6 +213,12 @@ export type JournalEvent =
     }
   | { readonly type: 'rebalanceStarted' }
   | ({ readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance } & LongestPauses)
+  /** A pause still lasts. The event has its figure so far, which then survives a restart of Headgate. */
+  | ({
+      readonly type: 'pauseContinued';
+      readonly of: RebalanceId | null;
+      readonly pause: Pause;
+    } & LongestPauses)
   /** The last task of a pause runs again, after the end of its rebalance or without any. */
   | ({
       readonly type: 'pauseMeasured';

@@ -51,7 +51,7 @@ export type AdminDependencies = {
   readonly drainExpiryMs: number;
   readonly history: Pick<
     HistoryRecorder,
-    'subscribe' | 'recentPauses' | 'unrecordedPauses' | 'failures'
+    'subscribe' | 'recentPauses' | 'unrecordedPauses' | 'loadedAtMs' | 'failures'
   >;
   readonly journal: JournalReader;
   readonly topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>;

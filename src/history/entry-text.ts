@@ -76,6 +76,11 @@ export function returnText({ tasks, member, handover }: EventOf<'tasksReturned'>
   return `${taskSubject(tasks)} returned to ${member.name}; ${unownedText(handover)}`;
 }
 
+/** @param tasks The listed ones among `count` paused tasks. */
+export function stillPausedText(tasks: readonly string[], count: number): string {
+  return `Not yet seen running: ${formatTaskKeys(listedTasks(tasks), count)}`;
+}
+
 /** Returns the tasks that {@link listTasks} names. It only counts the others. */
 export function listedTasks(tasks: readonly string[]): readonly string[] {
   return tasks.slice(0, TASKS_PER_LINE);

@@ -18,7 +18,7 @@ import { describeTransition } from './describe-transition.ts';
 import { InstanceFailures } from './instance-failures.ts';
 import { generatedIdsIn, isGenerated, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
-import { PauseTracker } from './pause-tracker.ts';
+import { type PauseContext, PauseTracker } from './pause-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
 import { recordFailures, recordStaticLeave } from './record-failures.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
@@ -33,8 +33,10 @@ const NO_MEMBERS = PersistentMap.empty<Member>();
  * before and after each decision. The cost is proportional to the size of the change.
  */
 export class GroupHistory {
-  readonly pauses = new PauseTracker();
+  readonly pauses: PauseTracker;
   readonly failures = new InstanceFailures();
+  /** The group's state as of its latest entry since it was loaded. */
+  latest: Pick<UnwordedEntry, 'groupEpoch' | 'assignmentEpoch' | 'state'> | undefined;
   readonly #settings: SettingsPort;
   readonly #tracksLag: boolean;
   readonly #names = new MemberNames();
@@ -46,12 +48,15 @@ export class GroupHistory {
   #shutdownRequester: MemberRef | undefined;
 
   /** @param tracksLag Whether the protocol profile asks members for prompt reports of new tasks. */
-  constructor(settings: SettingsPort, tracksLag = false) {
+  constructor(settings: SettingsPort, tracksLag = false, loadedAtMs?: number) {
+    this.pauses = new PauseTracker(loadedAtMs);
     this.#tracksLag = tracksLag;
     this.#settings = settings;
   }
 
   record(entry: UnwordedEntry, change: GroupChange): UnwordedEntry {
+    const { groupEpoch, assignmentEpoch, state } = entry;
+    this.latest = { groupEpoch, assignmentEpoch, state };
     const events = this.#memberEvents(entry, change);
     const mentionedIds = mentionedIdsIn(entry, change);
     const names = this.#mentionedNames(entry, mentionedIds, events);
@@ -71,6 +76,14 @@ export class GroupHistory {
       events.push({ type: 'pauseMeasured', ...measured });
     this.#isFirstChange = false;
     return named;
+  }
+
+  pauseContext(groupId: string): PauseContext {
+    const settings = this.#settings.group(groupId);
+    const hasPromptReports =
+      (this.#tracksLag && settings.numWarmupReplicas > 0) ||
+      settings.taskOffsetIntervalMs <= settings.heartbeatIntervalMs;
+    return { settings, hasPromptReports };
   }
 
   #memberEvents(entry: UnwordedEntry, change: GroupChange): JournalEvent[] {
@@ -194,7 +207,7 @@ export class GroupHistory {
     this.#openRebalance = advanceRebalance(this.#openRebalance, entry);
     if (canRunTasks(after) && !isSettled(after)) return events;
     const outcome = isSettled(after) ? 'completed' : 'abandoned';
-    const { pause, ...longest } = this.pauses.end();
+    const { pause, ...longest } = this.pauses.end(entry.atMs);
     events.push({
       type: 'rebalanceEnded',
       rebalance: { ...this.#openRebalance.rebalance, outcome, pause },
@@ -206,11 +219,7 @@ export class GroupHistory {
   }
 
   #recordPauses(entry: UnwordedEntry, change: GroupChange): void {
-    const settings = this.#settings.group(entry.groupId);
-    const hasPromptReports =
-      (this.#tracksLag && settings.numWarmupReplicas > 0) ||
-      settings.taskOffsetIntervalMs <= settings.heartbeatIntervalMs;
-    this.pauses.record(entry, change, { settings, hasPromptReports });
+    this.pauses.record(entry, change, this.pauseContext(entry.groupId));
     if (!canRunTasks(change.after)) this.pauses.stop(entry.atMs);
   }
 }

@@ -19,6 +19,10 @@ export type Account = {
   readonly gaps: PauseGap[];
   /** The longest pauses that have ended. */
   ended: TaskPause[];
+  /** Whether the account is in the total of incomplete pauses. A late report can reopen it. */
+  isCountedIncomplete: boolean;
+  /** When the journal next gets the figure so far, if tasks are still being restored then. */
+  progressDueAtMs?: number;
 };
 
 export type PausedTask = {
@@ -30,6 +34,7 @@ export type PausedTask = {
   gap?: PauseGap;
   /** Whether a member that stays in the group has revoked the task. */
   isRevoked?: boolean;
+  followsLoad?: boolean;
 };
 
 /** Bounds the list of an event to about 20 KB. */
@@ -45,6 +50,7 @@ export function newAccount(): Account {
     openTasks: 0,
     gaps: [],
     ended: [],
+    isCountedIncomplete: false,
   };
 }
 
@@ -84,7 +90,7 @@ export function pauseOf({
 }
 
 export function taskPauseOf(
-  { task, startMs, countedUntilMs, isEstimate, gap }: PausedTask,
+  { task, startMs, countedUntilMs, isEstimate, followsLoad, gap }: PausedTask,
   isOpen: boolean,
 ): TaskPause {
   const pause: { -readonly [Key in keyof TaskPause]: TaskPause[Key] } = {
@@ -94,6 +100,7 @@ export function taskPauseOf(
   };
   if (isEstimate) pause.isEstimate = true;
   if (isOpen) pause.isOpen = true;
+  if (followsLoad) pause.followsLoad = true;
   if (gap !== undefined) pause.gap = gap;
   return pause;
 }

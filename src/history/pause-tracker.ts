@@ -1,3 +1,4 @@
+import type { GroupView } from '../../actors/group-coordinator.ts';
 import type { GroupChange, UnwordedEntry } from '../../actors/ports.ts';
 import type {
   EventOf,
@@ -13,6 +14,7 @@ import { isClosedByClient } from '../../machines/model/presence.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
 import { NO_TASKS } from '../../machines/model/tasks.ts';
+import { isWithin } from '../../machines/model/timing.ts';
 import type {
   GroupTransientState,
   MemberTransientState,
@@ -31,7 +33,12 @@ import {
   pauseOf,
   taskPauseOf,
 } from './pause-account.ts';
-import { type Restorations, readRestorations } from './restoration-report.ts';
+import {
+  isConclusive,
+  type Restorations,
+  readRestorations,
+  reportDueMs,
+} from './restoration-report.ts';
 import { RestorationWatch } from './restoration-watch.ts';
 
 export type MeasuredPause = Omit<EventOf<'pauseMeasured'>, 'type'>;
@@ -53,13 +60,24 @@ type Owner = {
   heardAtMs: number;
 };
 
+/** The member's report in which a restoration was first seen. */
+type Report = { readonly memberId: string; readonly atMs: number };
+
 const UNOWNED_MAX = 100_000;
 /** A figure can take a moment to become readable in the journal, so the latest ones are kept. */
 const FINISHED_MAX = 4;
+const PROGRESS_INTERVAL_MS_MIN = 10_000;
+/** The interval grows to this share of the pause, so that a pause of a day writes only 80 entries. */
+const PROGRESS_SHARE = 0.1;
 
 /**
  * Adds up the time for which a group's active tasks do not run: from the last sign that a task ran
  * until it runs on its next owner. See docs/reference/history.md#paused-task-seconds.
+ *
+ * Most pauses begin when a member releases a task. The tracker sees no release before a group's
+ * start, before its load, or when a store is rebuilt in place, so it also *adopts* any task that a
+ * report shows as restoring. For example, a stopped application gets its tasks at 0 s, and reports at
+ * 5 s that it restores them. Their pauses are dated back to 0 s, and added to the start's rebalance.
  */
 export class PauseTracker {
   readonly totals: PauseTotals = { taskMs: 0, incomplete: 0 };
@@ -72,18 +90,57 @@ export class PauseTracker {
   readonly #owners = new Map<string, Owner>();
   /** The static members that have left temporarily. They keep their tasks, but do not run them. */
   readonly #away = new Set<string>();
+  /** The time of each member's earliest report of a restoration that has yet to be judged. */
+  readonly #reports = new Map<string, number>();
+  /** The group's load or the first assignment of its start. No task was seen running before it. */
+  #origin: { readonly atMs: number; readonly isLoad: boolean } | 'awaited' | undefined;
+  /** The latest rebalance that has ended. The first reports of its tasks usually come later. */
+  #previous: { readonly account: Account; readonly endedAtMs: number } | undefined;
+  /** The latest end of any pause. No adopted pause begins earlier, so no time is counted twice. */
+  #closedAtMs = 0;
 
-  /** Whether {@link poll} has anything to look for. */
+  constructor(loadedAtMs?: number) {
+    if (loadedAtMs !== undefined) this.#origin = { atMs: loadedAtMs, isLoad: true };
+  }
+
+  /** Whether {@link adopt} or {@link poll} has anything to look for. */
   get awaitsReports(): boolean {
-    return this.#owners.size > 0;
+    return this.#owners.size > 0 || this.#reports.size > 0;
+  }
+
+  /** Notes that a member has reported the restoration of an active task. */
+  reported(memberId: string, atMs: number): void {
+    if (!this.#reports.has(memberId)) this.#reports.set(memberId, atMs);
+  }
+
+  /** Starts a pause for each task that the noted reports show as restoring, unless it has one. */
+  adopt({ group, transient }: GroupView, nowMs: number, context: PauseContext): void {
+    const { settings, hasPromptReports } = context;
+    const dueMs = reportDueMs(settings, hasPromptReports);
+    for (const [memberId, atMs] of this.#reports) {
+      const [member, state] = [group.members.get(memberId), transient.members.get(memberId)];
+      const isNew = isWithin(dueMs, state?.tasksChangedAtMs, nowMs);
+      const reported = member && !hasTemporarilyLeft(member) ? readRestorations(state, member) : [];
+      const restorations = [...reported].filter(([task]) => !this.#unowned.has(task));
+      const tasks = restorations
+        .filter(([, restoration]) => isConclusive(restoration, member, isNew, settings))
+        .map(([task]) => task);
+      // A client does not repeat an unchanged report, so the same one is judged again later.
+      const mayBecomeConclusive = isNew && tasks.length < restorations.length;
+      const isUncommitted = (state?.reportedAtMs ?? 0) < atMs && isWithin(dueMs, atMs, nowMs);
+      if (!mayBecomeConclusive && !isUncommitted) this.#reports.delete(memberId);
+      this.#startPauses(tasks, { memberId, atMs }, state, context);
+    }
   }
 
   /** Starts the account of a rebalance. It takes over a pause that has none yet. */
   begin(rebalance: RebalanceId, kind: 'start' | 'running' | PauseGap): void {
     const account = this.#account();
     account.rebalance = rebalance;
-    if (kind === 'start') account.isStart = true;
-    else if (kind !== 'running') addGap(account, kind);
+    if (kind === 'start') {
+      account.isStart = true;
+      this.#origin = 'awaited';
+    } else if (kind !== 'running') addGap(account, kind);
   }
 
   /** Follows the active tasks that change hands in an entry whose member events are complete. */
@@ -91,7 +148,9 @@ export class PauseTracker {
     const { events = [], memberId, atMs } = entry;
     for (const event of events) {
       if (event.type === 'memberRemoved') this.#away.delete(event.member.memberId);
-      if (event.type !== 'tasksChanged' || event.removed.active === undefined) continue;
+      if (event.type !== 'tasksChanged') continue;
+      if (this.#origin === 'awaited' && event.added.active) this.#origin = { atMs, isLoad: false };
+      if (event.removed.active === undefined) continue;
       const member = change.before?.members.get(event.member.memberId);
       if (member) this.#release(member, event.removed.active, entry, change, context);
     }
@@ -127,7 +186,7 @@ export class PauseTracker {
     for (const paused of this.#unowned.values()) this.#count(paused, atMs);
     for (const paused of this.#openTasks()) {
       addTaskGap(paused, 'stopped');
-      closePause(paused);
+      this.#close(paused);
     }
     this.#unowned.clear();
     this.#owners.clear();
@@ -138,7 +197,7 @@ export class PauseTracker {
   }
 
   /** Ends the current rebalance, and returns its pause so far. */
-  end(): { readonly pause: Pause } & LongestPauses {
+  end(endedAtMs: number): { readonly pause: Pause } & LongestPauses {
     // A task that has no owner now has been removed from the topology.
     for (const { account } of this.#unowned.values()) {
       account.openTasks--;
@@ -147,11 +206,10 @@ export class PauseTracker {
     this.#unowned.clear();
     const account = this.#account();
     this.#current = undefined;
+    this.#previous = { account, endedAtMs };
     if (account.openTasks > 0) this.#lingering.push(account);
-    else if (isIncomplete(account)) this.totals.incomplete++;
-    const open = this.#openTasks().filter((paused) => paused.account === account);
-    const pauses = account.ended.concat(open.map((paused) => taskPauseOf(paused, true)));
-    return { pause: pauseOf(account), ...longestOf(pauses) };
+    else this.#countIfIncomplete(account);
+    return { pause: pauseOf(account), ...longestOf(this.#pausesOf(account)) };
   }
 
   /** Reads what the owners of paused tasks have reported. Such heartbeats write no journal entry. */
@@ -169,6 +227,25 @@ export class PauseTracker {
     }
   }
 
+  /** Returns the open accounts whose progress the journal should get now, so that a restart loses little. */
+  takeProgress(nowMs: number): readonly MeasuredPause[] {
+    const progress: MeasuredPause[] = [];
+    for (const account of this.#openAccounts()) {
+      if (account.openTasks === 0) continue;
+      account.progressDueAtMs ??= nowMs + PROGRESS_INTERVAL_MS_MIN;
+      if (nowMs < account.progressDueAtMs) continue;
+      const pauses = this.#pausesOf(account);
+      const sinceMs = pauses.reduce(
+        (min, { isOpen, startMs }) => (isOpen ? Math.min(min, startMs) : min),
+        nowMs,
+      );
+      account.progressDueAtMs =
+        nowMs + Math.max(PROGRESS_INTERVAL_MS_MIN, (nowMs - sinceMs) * PROGRESS_SHARE);
+      progress.push({ ...measure(account), ...longestOf(pauses) });
+    }
+    return progress;
+  }
+
   /** Returns the pauses that have ended outside a rebalance since the last call. */
   takeMeasured(): readonly MeasuredPause[] {
     const isOver = ({ openTasks }: Account): boolean => openTasks === 0;
@@ -179,11 +256,7 @@ export class PauseTracker {
     }
     if (over.length === 0) return [];
     this.#lingering = this.#lingering.filter((account) => !isOver(account));
-    this.totals.incomplete += over.filter(isIncomplete).length;
-    const measure = (account: Account): MeasuredPause => ({
-      of: account.rebalance,
-      pause: pauseOf(account),
-    });
+    for (const account of over) this.#countIfIncomplete(account);
     this.#finished = [...this.#finished, ...over.map(measure)].slice(-FINISHED_MAX);
     return over.map((account) => ({ ...measure(account), ...longestOf(account.ended) }));
   }
@@ -216,6 +289,11 @@ export class PauseTracker {
 
   #openAccounts(): readonly Account[] {
     return this.#current ? [...this.#lingering, this.#current] : this.#lingering;
+  }
+
+  #pausesOf(account: Account): readonly TaskPause[] {
+    const open = this.#openTasks().filter((paused) => paused.account === account);
+    return account.ended.concat(open.map((paused) => taskPauseOf(paused, true)));
   }
 
   #openTasks(): readonly PausedTask[] {
@@ -280,7 +358,64 @@ export class PauseTracker {
     }
   }
 
-  /** A task that was not paused has not run before, so its first restoration does not count. */
+  /** Starts the pauses of a member's restoring tasks that have none. */
+  #startPauses(
+    restoring: readonly string[],
+    { memberId, atMs }: Report,
+    state: MemberTransientState | undefined,
+    { settings, hasPromptReports }: PauseContext,
+  ): void {
+    const owner = this.#owners.get(memberId) ?? newOwner(atMs);
+    const tasks = restoring.filter((task) => !owner.tasks.has(task));
+    if (tasks.length === 0) return;
+    this.#owners.set(memberId, owner);
+    owner.applied = undefined;
+    const dueMs = reportDueMs(settings, hasPromptReports);
+    // After a start a client has every store to open, and after a load it has to reconnect first.
+    const isRecent = (sinceMs: number | undefined): boolean =>
+      isWithin(dueMs + settings.taskOffsetIntervalMs, sinceMs, atMs);
+    const origin =
+      this.#origin !== 'awaited' && isRecent(this.#origin?.atMs) ? this.#origin : undefined;
+    const changedAtMs = isWithin(dueMs, state?.tasksChangedAtMs, atMs)
+      ? state?.tasksChangedAtMs
+      : undefined;
+    const account = this.#accountForReport(
+      (origin ?? changedAtMs) !== undefined && isRecent(this.#previous?.endedAtMs),
+    );
+    const counted = new Set(account.ended.map(({ task }) => task));
+    for (const task of tasks) {
+      const since = counted.has(task) ? undefined : origin;
+      const startMs = Math.max(
+        this.#closedAtMs,
+        Math.min(atMs, since?.atMs ?? changedAtMs ?? atMs),
+      );
+      const followsLoad = since?.isLoad === true;
+      if (followsLoad) addGap(account, 'unobserved');
+      if (!counted.has(task)) account.tasks++;
+      account.openTasks++;
+      const watch = new RestorationWatch(startMs, true);
+      owner.tasks.set(task, {
+        account,
+        task,
+        startMs,
+        countedUntilMs: startMs,
+        isEstimate: true,
+        followsLoad,
+        watch,
+      });
+    }
+  }
+
+  /** Returns the open rebalance's account, or else reopens the previous one if that assigned the tasks. */
+  #accountForReport(followsPrevious: boolean): Account {
+    const account =
+      followsPrevious && !this.#current?.rebalance ? this.#previous?.account : undefined;
+    if (account === undefined) return this.#account();
+    if (!this.#lingering.includes(account)) this.#lingering.push(account);
+    return account;
+  }
+
+  /** A task that was not paused gets a pause only if a report shows that it is being restored. */
   #assign(
     member: Member,
     tasks: readonly string[],
@@ -299,14 +434,17 @@ export class PauseTracker {
       this.#unowned.delete(task);
       this.#count(paused, atMs);
       if (paused.isRevoked) addTaskGap(paused, 'handover');
-      if (stateless.has(task.slice(0, task.lastIndexOf('_')))) closePause(paused);
+      if (stateless.has(task.slice(0, task.lastIndexOf('_')))) this.#close(paused);
       else if (gap !== undefined) {
         addTaskGap(paused, gap);
-        closePause(paused);
+        this.#close(paused);
       } else {
         const owner = this.#owners.get(memberId) ?? newOwner(atMs);
         this.#owners.set(memberId, owner);
         owner.applied = undefined;
+        // A report can overtake the entries of its task's move, while those wait for an analysis.
+        const adopted = owner.tasks.get(task);
+        if (adopted !== undefined) this.#close(adopted);
         owner.tasks.set(
           task,
           Object.assign(paused, { isEstimate: true, watch: new RestorationWatch(atMs) }),
@@ -337,7 +475,7 @@ export class PauseTracker {
       const isRunning = paused.watch.check(facts);
       paused.account.restorationMs += this.#count(paused, paused.watch.pausedUntilMs);
       if (!isRunning) continue;
-      closePause(paused);
+      this.#close(paused);
       owner.tasks.delete(task);
     }
     if (owner.tasks.size === 0) this.#owners.delete(memberId);
@@ -352,10 +490,25 @@ export class PauseTracker {
     return ms;
   }
 
+  #close(paused: PausedTask): void {
+    closePause(paused);
+    this.#closedAtMs = Math.max(this.#closedAtMs, paused.countedUntilMs);
+  }
+
+  #countIfIncomplete(account: Account): void {
+    if (account.isCountedIncomplete || !isIncomplete(account)) return;
+    account.isCountedIncomplete = true;
+    this.totals.incomplete++;
+  }
+
   #account(): Account {
     this.#current ??= newAccount();
     return this.#current;
   }
+}
+
+function measure(account: Account): MeasuredPause {
+  return { of: account.rebalance, pause: pauseOf(account) };
 }
 
 function newOwner(heardAtMs: number): Owner {

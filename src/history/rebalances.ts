@@ -24,11 +24,15 @@ export function* rebalanceTimeline(
   recentPauses: readonly MeasuredPause[] = [],
 ): Generator<void, Rebalance[]> {
   const timeline: Rebalance[] = [];
-  const measured: MeasuredPause[] = [];
+  /** The journal's latest figure for each rebalance, if that is not the one of its end. */
+  const stored = new Map<string, Pause>();
   let open: OpenRebalance | undefined;
   for (const entry of entries) {
     const { events = [], state } = entry;
-    for (const event of events) if (event.type === 'pauseMeasured') measured.push(event);
+    for (const event of events) {
+      if (event.type === 'rebalanceEnded') stored.delete(keyOf(event.rebalance));
+      else if ('of' in event && event.of) stored.set(keyOf(event.of), event.pause);
+    }
     const starts = events.some(({ type }) => type === 'rebalanceStarted');
     if (starts && open !== undefined) {
       timeline.push({ ...open.rebalance, outcome: 'interrupted' });
@@ -46,22 +50,43 @@ export function* rebalanceTimeline(
     yield;
   }
   if (open !== undefined) timeline.push(extendTo(open, nowMs));
-  const pauses = new Map<string, Pause>();
-  for (const { of, pause } of [...recentPauses, ...measured]) if (of) pauses.set(keyOf(of), pause);
-  return timeline.map((rebalance) => withPause(rebalance, pauses.get(keyOf(rebalance))));
+  const recent = new Map<string, Pause>();
+  for (const { of, pause } of recentPauses) if (of) recent.set(keyOf(of), pause);
+  return timeline.map((rebalance) => {
+    const key = keyOf(rebalance);
+    const pause = recent.get(key) ?? asFinal(stored.get(key) ?? rebalance.pause);
+    return pause === rebalance.pause || pause === undefined ? rebalance : { ...rebalance, pause };
+  });
+}
+
+/** A pause that belongs to no rebalance. `endedAtMs` is when its end was noticed, or null while it lasts. */
+export type OtherPause = { readonly endedAtMs: number | null; readonly pause: Pause };
+
+/** Lists the pauses that belong to no rebalance, oldest first. */
+export function* otherPauses(
+  entries: readonly UnwordedEntry[],
+  recentPauses: readonly MeasuredPause[],
+): Generator<void, OtherPause[]> {
+  const others: OtherPause[] = [];
+  for (const { atMs, events = [] } of entries) {
+    for (const event of events)
+      if (event.type === 'pauseMeasured' && event.of === null)
+        others.push({ endedAtMs: atMs, pause: event.pause });
+    yield;
+  }
+  for (const { of, pause } of recentPauses)
+    if (of === null && pause.openTasks > 0) others.push({ endedAtMs: null, pause });
+  return others;
 }
 
 function keyOf({ firstEpoch, startedAtMs }: RebalanceId): string {
   return `${firstEpoch} ${startedAtMs}`;
 }
 
-/** A pause that was open at the end of its rebalance, and has no later figure, was lost from sight. */
-function withPause(rebalance: Rebalance, later: Pause | undefined): Rebalance {
-  if (later !== undefined) return { ...rebalance, pause: later };
-  const { pause } = rebalance;
-  if (pause === undefined || pause.openTasks === 0) return rebalance;
-  const gaps = [...new Set([...pause.gaps, 'unobserved' as const])];
-  return { ...rebalance, pause: { ...pause, openTasks: 0, gaps } };
+/** A stored pause that is open, and that the tracker does not know, was lost from sight. */
+function asFinal(pause: Pause | undefined): Pause | undefined {
+  if (pause === undefined || pause.openTasks === 0) return pause;
+  return { ...pause, openTasks: 0, gaps: [...new Set([...pause.gaps, 'unobserved' as const])] };
 }
 
 /** Applies a journal entry to the open rebalance, or starts a rebalance if none is open. */

@@ -9,11 +9,15 @@ import type {
   UnwordedEntry,
 } from '../../actors/ports.ts';
 import type { JournalEvent, TaskPause } from '../../machines/explain/events.ts';
+import type { Member } from '../../machines/model/member.ts';
+import type { MemberTransientState } from '../../machines/model/transient-state.ts';
 import type { Work } from '../lib/time-slicer.ts';
+import { listedTasks, stillPausedText } from './entry-text.ts';
 import { GroupHistory, withoutChange } from './group-history.ts';
 import type { InstanceFailures } from './instance-failures.ts';
 import type { MeasuredPause, PauseTotals } from './pause-tracker.ts';
 import { RejoinTracker } from './rejoin-tracker.ts';
+import { readRestorations } from './restoration-report.ts';
 
 export type HistoryListener = (event: JournalEvent, entry: UnwordedEntry) => void;
 
@@ -45,8 +49,9 @@ export class HistoryRecorder implements JournalPort {
   readonly #dependencies: Dependencies;
   readonly #groups = new Map<string, GroupHistory>();
   readonly #listeners: HistoryListener[] = [];
-  /** The latest entry of each group that has a task which is assigned but not yet seen running. */
-  readonly #restoring = new Map<string, UnwordedEntry>();
+  /** The groups that have a task which is assigned but not yet seen running. No other group is read. */
+  readonly #restoring = new Set<string>();
+  readonly #loadedAtMs = new Map<string, number>();
   #live: LiveGroups | undefined;
   #cancelPoll: (() => void) | undefined;
 
@@ -89,28 +94,51 @@ export class HistoryRecorder implements JournalPort {
     return { taskMs: 0, incomplete: 0, ...this.#groups.get(groupId)?.pauses.totals };
   }
 
+  /** Returns when this instance loaded a group, unless the group was created since. */
+  loadedAtMs(groupId: string): number | undefined {
+    return this.#loadedAtMs.get(groupId);
+  }
+
+  shardLoaded(_shard: number, groupIds: readonly string[]): void {
+    const nowMs = this.#live?.clock.nowMs();
+    if (nowMs !== undefined) for (const groupId of groupIds) this.#loadedAtMs.set(groupId, nowMs);
+  }
+
   shardUnloaded(_shard: number, groupIds: readonly string[]): void {
     for (const groupId of groupIds) {
       this.#groups.delete(groupId);
       this.#restoring.delete(groupId);
+      this.#loadedAtMs.delete(groupId);
       this.rejoins.forget(groupId);
     }
   }
 
+  reported(groupId: string, member: Member, state: MemberTransientState): void {
+    const live = this.#live;
+    if (live === undefined || readRestorations(state, member).size === 0) return;
+    this.#historyOf(groupId).pauses.reported(
+      member.memberId,
+      state.reportedAtMs ?? live.clock.nowMs(),
+    );
+    this.#restoring.add(groupId);
+    this.#schedulePoll();
+  }
+
   /** Writes an entry. Never throws, because the shard calls this before it responds to clients. */
   write(draft: JournalDraft): void {
-    const { journal, settings, log, onChange } = this.#dependencies;
+    const { journal, log, onChange } = this.#dependencies;
     const { groupId, change } = draft;
     let entry = change === undefined ? draft : withoutChange(draft);
     try {
       if (change !== undefined) {
-        const history =
-          this.#groups.get(groupId) ?? new GroupHistory(settings, this.#live?.tracksLag);
-        if (change.after === undefined) this.#groups.delete(groupId);
-        else this.#groups.set(groupId, history);
+        const history = this.#historyOf(groupId);
+        if (change.after === undefined) {
+          this.#groups.delete(groupId);
+          this.#loadedAtMs.delete(groupId);
+        }
         entry = history.record(draft, change);
         this.rejoins.record(entry, change);
-        if (history.pauses.awaitsReports) this.#restoring.set(groupId, entry);
+        if (history.pauses.awaitsReports) this.#restoring.add(groupId);
         else this.#restoring.delete(groupId);
         this.#schedulePoll();
         onChange?.(groupId, change);
@@ -124,44 +152,68 @@ export class HistoryRecorder implements JournalPort {
     journal.write(entry);
   }
 
+  #historyOf(groupId: string): GroupHistory {
+    let history = this.#groups.get(groupId);
+    if (history === undefined) {
+      const { settings } = this.#dependencies;
+      history = new GroupHistory(settings, this.#live?.tracksLag, this.#loadedAtMs.get(groupId));
+      this.#groups.set(groupId, history);
+    }
+    return history;
+  }
+
   #schedulePoll(): void {
     const live = this.#live;
     if (live === undefined || this.#restoring.size === 0) return;
     this.#cancelPoll ??= live.clock.after(POLL_INTERVAL_MS, () => {
       this.#cancelPoll = undefined;
-      for (const latest of this.#restoring.values()) {
+      for (const groupId of this.#restoring) {
         try {
-          this.#poll(latest, live);
+          this.#poll(groupId, live);
         } catch (err) {
-          this.#dependencies.log.warn(
-            { err, groupId: latest.groupId },
-            'Failed to measure a pause',
-          );
+          this.#dependencies.log.warn({ err, groupId }, 'Failed to measure a pause');
         }
       }
       this.#schedulePoll();
     });
   }
 
-  /** A new entry repeats the state of the latest one, because the live group can be ahead of it. */
-  #poll({ groupId, groupEpoch, assignmentEpoch, state }: UnwordedEntry, live: LiveGroups): void {
-    const pauses = this.#groups.get(groupId)?.pauses;
-    const transient = live.view(groupId)?.transient;
-    if (pauses === undefined || transient === undefined) return;
+  #poll(groupId: string, live: LiveGroups): void {
+    const history = this.#groups.get(groupId);
+    const view = live.view(groupId);
+    if (history === undefined) this.#restoring.delete(groupId);
+    if (history === undefined || view === undefined) return;
+    const { pauses } = history;
     const atMs = live.clock.nowMs();
-    const settings = this.#dependencies.settings.group(groupId);
-    pauses.poll(transient, (memberId) => live.silenceMs(groupId, memberId), atMs, settings);
+    const context = history.pauseContext(groupId);
+    pauses.adopt(view, atMs, context);
+    pauses.poll(
+      view.transient,
+      (memberId) => live.silenceMs(groupId, memberId),
+      atMs,
+      context.settings,
+    );
     if (!pauses.awaitsReports) this.#restoring.delete(groupId);
+    // A new entry repeats the state of the latest one, because the live group can be ahead of it.
+    const { groupEpoch, assignmentEpoch, state } = history.latest ?? view.group;
+    const header = { groupId, atMs, groupEpoch, assignmentEpoch, state, memberId: null };
+    for (const each of pauses.takeProgress(atMs)) {
+      const tasks = (each.longestPauses ?? [])
+        .filter(({ isOpen }) => isOpen)
+        .map(({ task }) => task);
+      this.write({
+        ...header,
+        cause: 'tasks paused',
+        because: [stillPausedText(tasks, each.pause.openTasks)],
+        lines: [{ kind: 'note', tasks: listedTasks(tasks) }],
+        events: [{ type: 'pauseContinued', ...each }],
+      });
+    }
     const measured = pauses.takeMeasured();
     if (measured.length === 0) return;
     this.write({
-      groupId,
-      atMs,
-      groupEpoch,
-      assignmentEpoch,
-      state,
+      ...header,
       cause: 'tasks resumed',
-      memberId: null,
       because: [],
       lines: [],
       events: measured.map((each) => ({ type: 'pauseMeasured', ...each })),

@@ -5,7 +5,7 @@ const OPENING_MAX_MS = 2_000;
 
 type Sample = { readonly atMs: number; readonly lag: number };
 
-/** Deduces from its owner's heartbeats when a newly assigned stateful task began to run. */
+/** Deduces from its owner's heartbeats when a paused stateful task began to run. */
 export class RestorationWatch {
   /** The time until which the task is known or estimated not to have run. It never decreases. */
   pausedUntilMs: number;
@@ -15,8 +15,10 @@ export class RestorationWatch {
   #first: Sample | undefined;
   #latest: Sample | undefined;
 
-  constructor(assignedAtMs: number) {
-    this.pausedUntilMs = assignedAtMs;
+  /** @param isOpened Whether the owner has already reported the task, and so has acknowledged it. */
+  constructor(sinceMs: number, isOpened = false) {
+    this.pausedUntilMs = sinceMs;
+    if (isOpened) this.#acknowledgedAtMs = sinceMs;
   }
 
   /**

@@ -3,7 +3,7 @@ import type { Pause } from '../../machines/explain/events.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { pauseLabel, pauseText } from '../../src/history/pause-text.ts';
-import { rebalanceTimeline } from '../../src/history/rebalances.ts';
+import { otherPauses, rebalanceTimeline } from '../../src/history/rebalances.ts';
 import type { HarnessOptions } from '../support/actors/harness.ts';
 import { topologyOf } from '../support/machines/group-fixture.ts';
 import { RecordedGroup } from './recorded-group.ts';
@@ -70,12 +70,11 @@ async function restoring(
 }
 
 describe('paused task-seconds', () => {
-  it('does not count the first assignment or its restoration', async () => {
+  it('does not count a first assignment that restores nothing', async () => {
     const group = await RecordedGroup.start({ numWarmupReplicas: 3 });
     group.followReports();
     await group.join(1);
-    await restore(group, 1, [30_000, 20_000]);
-    await group.run(5, { lag: 0 });
+    await group.run(30, { lag: 0 });
     expect(pausesOf(group)).to.deep.equal([{ ...NONE, isStart: true }]);
     expect(linesOf(group).at(-1)).to.equal('No task was running before this rebalance');
     expect(group.recorder.pauseTotals('g')).to.deep.equal({ taskMs: 0, incomplete: 0 });
@@ -91,8 +90,9 @@ describe('paused task-seconds', () => {
     const final = { ...NONE, taskMs: 15_000, restorationMs: 12_000, tasks: 3 };
     expect(lastPause(group)).to.deep.equal(final);
     expect(group.recorder.pauseTotals('g').taskMs - beforeMs).to.equal(3000);
-    expect(linesOf(group).slice(-2)).to.deep.equal([
+    expect(linesOf(group).slice(-5)).to.deep.equal([
       '3 tasks paused for at least 3 task-seconds; 3 tasks not yet seen running',
+      ...Array(3).fill('Not yet seen running: 0_3, 0_4, 0_5'),
       '3 tasks paused for 15 task-seconds in the rebalance from epoch 5; restoration took 12 of them',
     ]);
     group.recorder = group.newRecorder();
@@ -227,6 +227,154 @@ describe('paused task-seconds', () => {
     await group.stop(2);
     await group.run(1);
     expect(lastPause(group)).to.deep.equal({ ...NONE, taskMs: 3000, tasks: 3 });
+  });
+
+  describe('of a restoration without a release', () => {
+    /** Returns a group whose only member has just got its tasks. */
+    async function started(settings: HarnessOptions['settings'] = {}): Promise<RecordedGroup> {
+      const group = await RecordedGroup.start({ numWarmupReplicas: 3, ...settings });
+      group.followReports();
+      await group.join(1);
+      await group.send(1, {});
+      return group;
+    }
+
+    function othersOf({ entries, harness, recorder }: RecordedGroup): readonly Pause[] {
+      const recent = recorder.recentPauses('g', harness.clock.nowMs());
+      return runToCompletion(otherPauses(entries, recent)).map(({ pause }) => pause);
+    }
+
+    const restored = (taskMs: number): Pause => ({
+      ...NONE,
+      taskMs,
+      restorationMs: taskMs,
+      tasks: 3,
+    });
+
+    it("count from a start's first assignment, in its rebalance", async () => {
+      const group = await started();
+      await group.run(20);
+      await restore(group, 1, [30_000, 20_000]);
+      await group.run(1);
+      expect(lastPause(group)).to.deep.equal({ ...restored(66_000), isStart: true, openTasks: 3 });
+      await group.run(5, { lag: 0 });
+      expect(pausesOf(group)).to.deep.equal([{ ...restored(72_000), isStart: true }]);
+      expect(group.recorder.pauseTotals('g')).to.deep.equal({ taskMs: 72_000, incomplete: 0 });
+      await group.reload();
+      expect(pausesOf(group)).to.deep.equal([{ ...restored(72_000), isStart: true }]);
+    });
+
+    it('count from the report if a store is rebuilt in place, outside any rebalance', async () => {
+      const group = await started();
+      await group.run(100);
+      await restore(group, 1, [30_000, 20_000, 10_000]);
+      await group.run(1);
+      expect(othersOf(group)).to.deep.equal([{ ...restored(6_000), openTasks: 3 }]);
+      await group.run(5, { lag: 0 });
+      expect(othersOf(group)).to.deep.equal([restored(9_000)]);
+      expect(pausesOf(group)).to.deep.equal([{ ...NONE, isStart: true }]);
+    });
+
+    it('count from a load, and so count no time twice', async () => {
+      const group = await restoring([90_000, 80_000]);
+      await group.reload(10);
+      await group.run(3);
+      await restore(group, 1, [30_000, 20_000, 10_000]);
+      await group.run(5, { lag: 0 });
+      expect(othersOf(group)).to.deep.equal([{ ...restored(21_000), gaps: ['unobserved'] }]);
+      expect(group.recorder.pauseTotals('g')).to.deep.equal({ taskMs: 21_000, incomplete: 1 });
+    });
+
+    it('continue a pause that seemed to be over, because the task was opened slowly', async () => {
+      const group = await restoring([]);
+      await group.run(5);
+      expect(lastPause(group)).to.include({ tasks: 3, openTasks: 0 });
+      await restore(group, 1, [30_000, 20_000, 10_000]);
+      await group.run(5, { lag: 0 });
+      expect(lastPause(group)).to.deep.equal({ ...restored(33_000), restorationMs: 30_000 });
+    });
+
+    it('count although members report rarely, and count the rebalance as incomplete once', async () => {
+      const group = await settled({ settings: { numWarmupReplicas: 0 } });
+      await group.stop(2);
+      await group.run(60);
+      const { incomplete } = group.recorder.pauseTotals('g');
+      await restore(group, 1, [30_000]);
+      await group.run(60);
+      await group.run(5, { lag: 0 });
+      expect(lastPause(group)).to.deep.include({ tasks: 3, openTasks: 0, gaps: ['rareReports'] });
+      expect(lastPause(group)?.taskMs).to.be.at.least(3 * 60_000);
+      expect(group.recorder.pauseTotals('g').incomplete).to.equal(incomplete);
+    });
+
+    it('count a small lag only once it has outlasted the reports of a promotion', async () => {
+      const group = await started();
+      await restore(group, 1, [50]);
+      await group.run(10);
+      expect(lastPause(group)).to.include({ tasks: 0 });
+      await group.run(10);
+      expect(lastPause(group)).to.include({ tasks: 3, openTasks: 3 });
+    });
+
+    it('write their progress less and less often', async () => {
+      const group = await started();
+      await restore(group, 1, [30_000]);
+      for (let step = 0; step < 90; step++) {
+        await group.harness.clock.advance(40_000);
+        await group.send(1, {});
+      }
+      expect(group.entries.filter(({ cause }) => cause === 'tasks paused').length).to.be.within(
+        40,
+        50,
+      );
+      await group.reload();
+      expect(lastPause(group)).to.deep.include({ tasks: 3, openTasks: 0, gaps: ['unobserved'] });
+      expect(lastPause(group)?.taskMs).to.be.above(3 * 3_000_000);
+    });
+
+    const at = (offset: bigint) => [{ subtopologyId: '0', partition: 3, offset }];
+    for (const [what, taskOffsets, taskEndOffsets] of [
+      ['only an end offset', [], at(END_OFFSET)],
+      ['only an offset', at(5n), []],
+      ['a negative offset', at(-4n), at(END_OFFSET)],
+      ['a negative end offset', at(5n), at(-1n)],
+      ['an end offset that has been reached', at(END_OFFSET), at(END_OFFSET)],
+    ] as const)
+      it(`do not start with ${what}, and end with it`, async () => {
+        const group = await started();
+        await group.send(1, { taskOffsets, taskEndOffsets });
+        await group.run(20);
+        expect(lastPause(group)).to.deep.equal({ ...NONE, isStart: true });
+        await restore(group, 1, [30_000]);
+        await group.run(1);
+        expect(lastPause(group)).to.include({ openTasks: 3 });
+        await group.send(1, { taskOffsets, taskEndOffsets });
+        await group.run(3);
+        expect(lastPause(group)).to.include({ openTasks: 0 });
+      });
+
+    it('end with the last report if the offsets fall, or when the member leaves', async () => {
+      const group = await started();
+      await restore(group, 1, [30_000, 20_000, 60_000, 90_000]);
+      await group.run(5, { lag: 0 });
+      expect(lastPause(group)).to.deep.equal({ ...restored(12_000), isStart: true });
+      await group.run(100);
+      await restore(group, 1, [30_000, 20_000]);
+      await group.stop(1);
+      await group.run(1);
+      expect(othersOf(group)).to.containSubset([{ openTasks: 0, gaps: ['stopped'] }]);
+      expect(othersOf(group)).to.have.length(1);
+    });
+
+    it('are not looked for in a group whose reports show only standbys and warm-ups', async () => {
+      const group = await settled({ settings: { numStandbyReplicas: 1 } });
+      await group.join(3);
+      await group.run(10, { lag: 19_000 });
+      const { router } = group.harness;
+      router.view = () => expect.fail('The group was read');
+      for (const lag of [18_000, 17_000, 16_000]) await group.run(1, { lag });
+      expect(lastPause(group)).to.include({ openTasks: 0 });
+    });
   });
 
   describe('that cannot be seen in full', () => {

@@ -65,6 +65,7 @@ export class RecordedGroup {
   /** Lets the recorder follow restorations, as it does in a server. */
   followReports(): void {
     const { clock, router, shards } = this.harness;
+    this.harness.onReport = (...report) => this.recorder.reported(...report);
     this.recorder.follow({
       clock,
       tracksLag: true,
@@ -72,6 +73,15 @@ export class RecordedGroup {
       silenceMs: (groupId, memberId) =>
         shardFor(groupId, shards.all).timers.elapsedMs(sessionKey(groupId, memberId)),
     });
+  }
+
+  /** Drops what the recorder knows, as a restart or failover of Headgate does after this many seconds. */
+  async reload(seconds = 0): Promise<void> {
+    this.recorder.close();
+    await this.harness.clock.advance(1000 * seconds);
+    this.recorder = this.newRecorder();
+    this.followReports();
+    this.recorder.shardLoaded(0, ['g']);
   }
 
   async join(n: number, fields: Partial<HeartbeatRequest> = {}): Promise<void> {

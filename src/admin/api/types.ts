@@ -21,6 +21,7 @@ import type { DefinedTransition } from '../../charts/chart-definition.ts';
 import type { ClassicRebalance } from '../../history/classic/timeline.ts';
 import type { MachineEvent, StateChange } from '../../history/machine-events.ts';
 import type { Moment, MomentMember } from '../../history/moment.ts';
+import type { OtherPause } from '../../history/rebalances.ts';
 import type { JudgedTask } from '../../lag/types.ts';
 import type { HoldView } from '../holds.ts';
 import type { MachineStep } from './views/machine-steps.ts';
@@ -300,10 +301,12 @@ export type TaskHistoryResponse = {
 /** A pause in words: its figure, and what that contains and lacks. */
 export type PauseLabel = { readonly figure: string; readonly notes: readonly string[] };
 
-/** `GET /api/rebalances?group=`. Both lists start with the oldest item. */
+/** `GET /api/rebalances?group=`. All lists start with the oldest item. */
 export type RebalancesResponse = {
   readonly nowMs: number;
   readonly rebalances: readonly (Rebalance & { readonly pauseLabel?: PauseLabel })[];
+  /** The pauses outside a rebalance. Absent if an instance of an earlier release owns the group. */
+  readonly otherPauses?: readonly OtherPause[];
   /** The epochs that `/api/assignment` can show. */
   readonly epochs: readonly { readonly epoch: number; readonly atMs: number }[];
 };

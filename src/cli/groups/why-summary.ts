@@ -9,7 +9,8 @@ import type {
 } from '../../admin/api/types.ts';
 import type { ClassicRebalance } from '../../history/classic/timeline.ts';
 import { formatDuration } from '../../history/entry-text.ts';
-import { pauseLabel } from '../../history/pause-text.ts';
+import { pauseLabel, pauseText } from '../../history/pause-text.ts';
+import type { OtherPause } from '../../history/rebalances.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { formatCount, formatNumber } from '../../lib/format.ts';
 import { type AdminEndpoint, fetchAdmin, requestAdmin, responseError } from '../fetch-admin.ts';
@@ -18,30 +19,44 @@ import { formatTable } from '../output/table.ts';
 import { formatHeadline } from './diagnosis.ts';
 
 const REBALANCES_SHOWN_MAX = 10;
+const OTHER_PAUSES_MAX = 5;
 const OTHER_FINDINGS_MAX = 2;
 
 type AnyRebalance = RebalancesResponse['rebalances'][number] | ClassicRebalance;
 
 /**
- * Fetches the rebalances under both protocols, oldest first. Resolves to undefined if the server
- * has neither timeline, as in the first release.
+ * Fetches the rebalances under both protocols and the pauses outside them, oldest first. Resolves
+ * to undefined if the server has neither timeline, as in the first release.
  */
-export async function fetchRebalances(
+export async function fetchHistory(
   admin: AdminEndpoint,
   groupId: string,
-): Promise<AnyRebalance[] | undefined> {
+): Promise<
+  { readonly rebalances: AnyRebalance[]; readonly otherPauses: readonly OtherPause[] } | undefined
+> {
   const timelines = await Promise.all(
     ['rebalances', 'classic-rebalances'].map(async (route) => {
       const { status, body } = await requestAdmin(admin, apiPath(route, groupId));
       if (status === 404) return undefined;
       if (status !== 200 || body === undefined) throw responseError(admin, status, body);
-      return (body as RebalancesResponse | ClassicRebalancesResponse).rebalances;
+      return body as RebalancesResponse | ClassicRebalancesResponse;
     }),
   );
   if (timelines.every((timeline) => timeline === undefined)) return undefined;
-  return timelines
-    .flatMap((timeline): readonly AnyRebalance[] => timeline ?? [])
+  const rebalances = timelines
+    .flatMap((timeline): readonly AnyRebalance[] => timeline?.rebalances ?? [])
     .sort((a, b) => a.startedAtMs - b.startedAtMs);
+  return {
+    rebalances,
+    otherPauses: (timelines[0] as RebalancesResponse | undefined)?.otherPauses ?? [],
+  };
+}
+
+export async function fetchRebalances(
+  admin: AdminEndpoint,
+  groupId: string,
+): Promise<AnyRebalance[] | undefined> {
+  return (await fetchHistory(admin, groupId))?.rebalances;
 }
 
 /** Formats one line for each of the latest rebalances. The trigger is last, because it can be long. */
@@ -60,6 +75,15 @@ export function formatRebalances(rebalances: readonly AnyRebalance[]): string {
     formatTable(['STARTED (UTC)', 'TOOK', 'MOVED', 'PAUSED', 'TRIGGER'], rows) +
     formatUnfinishedDrains(shown)
   );
+}
+
+/** Formats the latest pauses that have no line of a rebalance, such as a static member's restart. */
+export function formatOtherPauses(pauses: readonly OtherPause[]): string {
+  const lines = pauses.slice(-OTHER_PAUSES_MAX).map(({ endedAtMs, pause }) => {
+    const when = endedAtMs === null ? 'Now' : `Until ${formatStart(endedAtMs)}`;
+    return `  ${when}: ${escapeLine(pauseText(pause))}\n`;
+  });
+  return `\nLatest pauses outside a rebalance:\n${lines.join('')}`;
 }
 
 /** A whole rollout can be one rebalance, whose line shows only the first of its triggers. */

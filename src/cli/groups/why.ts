@@ -21,7 +21,7 @@ import {
   JOURNAL_LIMIT_MAX,
   type JournalSource,
 } from './fetch-journal.ts';
-import { fetchRebalances, formatRebalances, readCondition } from './why-summary.ts';
+import { fetchHistory, formatOtherPauses, formatRebalances, readCondition } from './why-summary.ts';
 
 const DEFAULT_JOURNAL_LIMIT = 100;
 /** How many entries the summary shows in place of rebalances, if the journal has none. */
@@ -86,16 +86,18 @@ async function printSummary(group: string, admin: AdminEndpoint, io: CommandIo):
   // An outage of the brokers comes first, because it can also keep the journal from being read.
   if (condition?.isOutage) io.out(`${condition.text}\n\n`);
   const { entries, pruned } = await fetchJournal(group, { admin, limit: SUMMARY_ENTRIES_MAX });
-  const rebalances = await fetchRebalances(admin, group);
-  if (rebalances === undefined) {
+  const history = await fetchHistory(admin, group);
+  if (history === undefined) {
     await printLatest(group, { admin }, io);
     return;
   }
+  const { rebalances, otherPauses } = history;
   if (rebalances.length > 0) io.out(formatRebalances(rebalances));
   else {
     const latest = entries.length === 0 ? '' : ` It ends with:\n\n${formatJournal(entries)}`;
     io.out(`The journal of group "${escapeLine(group)}" has no rebalance.${latest || '\n'}`);
   }
+  if (otherPauses.length > 0) io.out(formatOtherPauses(otherPauses));
   if (condition?.isOutage === false) io.out(`\n${condition.text}\n`);
   printHolds(state, undefined, io);
   if (entries.length > 0)

@@ -15,6 +15,8 @@ const SPANS_MAX = 100;
 const UNKNOWN = {
   before: 'The journal does not cover this time, or the streams group did not exist yet',
   lost: 'The journal lacks entries of this time, usually because Headgate crashed',
+  unloaded:
+    'Headgate stopped at some time in this period, and the journal cannot tell whether the task ran until the group was loaded again',
   crowded: 'The task changed too often to draw this time. Choose a shorter period',
   expired: 'The owner sent no heartbeat before its removal, so it may have stopped',
   unconfirmed: 'The task has yet to be seen running',
@@ -49,12 +51,14 @@ export function* partsOf(
     endMs,
     reasons: [reason],
   });
+  const beforeLoad = survey.beforeLoad(task);
   const unknowns = [
     unknown(period.startMs, sinceMs, UNKNOWN.before),
     unknown(Math.max(period.startMs, sinceMs), crowdedUntilMs, UNKNOWN.crowded),
     ...[...shown(survey.holes), ...spans.filter(({ kind }) => kind === 'unknown')].map(
       ({ startMs, endMs }) => unknown(startMs, endMs, UNKNOWN.lost),
     ),
+    ...(beforeLoad ? [unknown(beforeLoad.startMs, beforeLoad.endMs, UNKNOWN.unloaded)] : []),
     ...stops
       .filter(
         (stop) =>

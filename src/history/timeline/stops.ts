@@ -12,6 +12,8 @@ import type { TimelinePart } from './types.ts';
 /** A task can move again before it runs, so one pause can have several moves. */
 const MOVES_MAX = 5;
 const NOT_READY = 'The group was NotReady, usually because of a missing or misconfigured topic';
+const RESTORATION = 'The state had to be restored';
+const FOLLOWS_LOAD = 'The restoration may have begun before Headgate loaded the group';
 const UNMEASURED =
   'Only the time without an owner is known. The whole pause was not recorded, or was not among the longest of its rebalance';
 
@@ -51,9 +53,14 @@ export function mergeStops(periods: readonly (TaskPause | Span)[]): Stop[] {
 }
 
 /** Says why a task stopped, and how a later owner left before the task ran again. */
-function causeOf(task: string, vacancies: readonly Span[]): string {
+function causeOf(
+  task: string,
+  { measured, vacancies }: Pick<Stop, 'measured' | 'vacancies'>,
+): string {
   const [first] = vacancies;
-  if (first === undefined) return 'The journal does not show the cause';
+  const isRestoration = measured.some(({ isEstimate }) => isEstimate);
+  if (first === undefined)
+    return isRestoration ? RESTORATION : 'The journal does not show the cause';
   const departureOf = ({ causes: [release], member }: Span): string | undefined =>
     release && departureText(release, member?.memberId ?? null);
   const move = first.endedBy?.events
@@ -68,6 +75,12 @@ function causeOf(task: string, vacancies: readonly Span[]): string {
   return later ? `${cause}, and then ${departureOf(later)}` : cause;
 }
 
+/** Words a cause for the whole process, so that the tasks of its threads share one sentence. */
+function withoutThreads(cause: string, survey: Survey): string {
+  const clauses = survey.withProcessNames(cause).split(' and ');
+  return [...new Set(clauses)].join(' and ');
+}
+
 export function pausePart(
   task: string,
   { startMs, endMs, measured, vacancies }: Stop,
@@ -78,11 +91,16 @@ export function pausePart(
     measured.some((pause) => isOpen(pause, survey)) ||
     (last !== undefined && last.endedBy === undefined);
   const restorationMs = endMs - Math.max(startMs, last?.endMs ?? endMs);
-  const gap = measured.findLast((pause) => pause.gap)?.gap;
+  // The time for which the group was stopped is a vacancy, so nothing is missing if a measured pause follows.
+  const hasMeasuredRestart = measured.at(-1)?.gap !== 'stopped' && restorationMs > 0;
+  const gap = measured.findLast(
+    (pause) => pause.gap && !(pause.gap === 'stopped' && hasMeasuredRestart),
+  )?.gap;
   const isMeasured = measured.length > 0;
   const estimate = measured.some(({ isEstimate }) => isEstimate) ? 'estimate' : undefined;
   const reasons = [
-    causeOf(task, vacancies),
+    withoutThreads(causeOf(task, { measured, vacancies }), survey),
+    ...(measured[0]?.followsLoad && vacancies.length === 0 ? [FOLLOWS_LOAD] : []),
     ...(startMs < (vacancies[0]?.startMs ?? 0)
       ? ["The pause counts from the owner's last sign of life"]
       : []),

@@ -25,6 +25,7 @@ import type { Work } from '../../lib/time-slicer.ts';
 import { type Holder, liveHolders, undoableEntries } from '../assignment-at.ts';
 import { ProcessNames } from '../process-names.ts';
 import { type MemberMark, marksOf, mergeMarks, temporaryLeaveText } from './marks.ts';
+import { MeasuredPauses } from './measured-pauses.ts';
 import type { Period, TimelineMark } from './types.ts';
 
 export type TimelineSource = {
@@ -38,6 +39,8 @@ export type TimelineSource = {
   /** The silence of each member that keeps its tasks but may no longer run, by member id. */
   readonly silentMs: ReadonlyMap<string, number>;
   readonly sessionTimeoutMs: number;
+  /** When this instance loaded the group, unless the group was created since. */
+  readonly loadedAtMs: number | undefined;
   readonly nowMs: number;
 };
 
@@ -52,13 +55,22 @@ export type Survey = TimelineSource & {
   readonly marks: readonly TimelineMark[];
   /** The temporary leaves of static members, by member id. */
   readonly absences: ReadonlyMap<string | null, readonly Absence[]>;
+  /** Returns the time before the group's load in which the journal cannot tell whether a task ran. */
+  beforeLoad(task: string): Period | undefined;
   processOf(member: MemberRef): string;
+  /** Replaces the names of threads in a sentence with those of their processes. */
+  withProcessNames(text: string): string;
 };
 
 /** `rejoin` is absent unless the member returned under the same id. */
 type Absence = { readonly leave: JournalEntry; rejoin?: JournalEntry };
+
+const LOAD_TEXT = 'Headgate loaded the group after a restart or failover';
+/** The name of a thread ends with its number, and then with a suffix if names collide. */
+const THREAD_NAME = /\S+-t?\d+(#[\w-]{6})?/g;
+
 export function* surveyJournal(source: TimelineSource): Work<Survey> {
-  const { group, incompleteUntilMs, nowMs } = source;
+  const { group, incompleteUntilMs, loadedAtMs, nowMs } = source;
   const retained = source.entries.filter(({ atMs }) => atMs >= (incompleteUntilMs ?? 0));
   const entries = undoableEntries(
     retained.slice(retained.findLastIndex(({ protocol }) => protocol === 'classic') + 1),
@@ -68,26 +80,20 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const identities = new Map<string, MemberIdentity>(
     holders.map(({ identity }) => [identity.memberId, identity]),
   );
-  const pauses = new Map<string, Map<number, TaskPause>>();
-  const addPause = (pause: TaskPause): void => {
-    const byStart = pauses.get(pause.task) ?? new Map<number, TaskPause>();
-    const known = byStart.get(pause.startMs);
-    // A new owner that crashes at once is last heard at the start of the task's previous pause.
-    if (known === undefined || known.isOpen || pause.endMs > known.endMs)
-      pauses.set(pause.task, byStart.set(pause.startMs, pause));
-  };
+  const measured = new MeasuredPauses();
   const holes: Period[] = [];
   const absences = new Map<string | null, Absence[]>();
   const marks: MemberMark[] = [];
+  const lastBeforeLoad = entries.findLast(({ atMs }) => atMs <= (loadedAtMs ?? -1));
+  let openAtLoad: ReadonlyMap<string, number> | undefined;
   for (const [index, entry] of entries.entries()) {
     let formerEpoch = entry.groupEpoch;
     for (const event of entry.events ?? []) {
       if (event.type === 'epochBumped') formerEpoch--;
       if (event.type === 'memberRemoved') identities.set(event.member.memberId, event.member);
-      // An open pause was lost from sight, unless a later entry or the tracker replaces it.
-      for (const pause of 'longestPauses' in event ? (event.longestPauses ?? []) : [])
-        addPause(pause.isOpen ? { ...pause, gap: 'unobserved' } : pause);
+      measured.read(event);
     }
+    if (entry === lastBeforeLoad) openAtLoad = measured.openUntilMs();
     const previous = entries[index - 1] ?? entry;
     if (formerEpoch > previous.groupEpoch)
       holes.push({ startMs: previous.atMs, endMs: entry.atMs });
@@ -98,10 +104,17 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     for (const mark of marksOf(entry)) marks.push(mark);
     yield;
   }
-  for (const pause of source.unrecorded) yield addPause(pause);
+  for (const pause of source.unrecorded) yield measured.add(pause);
+  if (loadedAtMs !== undefined) {
+    const mark = { atMs: loadedAtMs, kind: 'load', memberId: null, text: LOAD_TEXT } as const;
+    marks.splice(marks.findLastIndex(({ atMs }) => atMs <= loadedAtMs) + 1, 0, mark);
+  }
   const names = new ProcessNames();
-  for (const member of identities.values())
+  const processIds = new Map<string, string>();
+  for (const member of identities.values()) {
+    processIds.set(member.name, member.processId);
     yield names.count(member.processId, member, member.name.replace(/#[\w-]{6}$/, ''), 1);
+  }
   return {
     ...source,
     entries,
@@ -109,8 +122,21 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     holes,
     holders,
     absences,
-    pauses,
+    pauses: measured.byTask,
     marks: mergeMarks(marks, identities),
+    beforeLoad(task) {
+      if (lastBeforeLoad === undefined || loadedAtMs === undefined) return undefined;
+      return { startMs: openAtLoad?.get(task) ?? lastBeforeLoad.atMs, endMs: loadedAtMs };
+    },
+    withProcessNames: (text) =>
+      text.replace(THREAD_NAME, (name) => {
+        const processId = processIds.get(name);
+        if (processId === undefined) return name;
+        // Successive processes can have a thread of this name, so it does not tell which one is meant.
+        return name.includes('#')
+          ? names.nameOf(processId)
+          : names.nameOf(processId).replace(/#[^#]*$/, '');
+      }),
     processOf({ memberId, name }) {
       const member = identities.get(memberId);
       return member === undefined ? name : names.nameOf(member.processId);

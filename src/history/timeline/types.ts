@@ -20,7 +20,7 @@ export type TimelineRow = { readonly task: string; readonly parts: readonly Time
 
 export type TimelineMark = {
   readonly atMs: number;
-  readonly kind: 'join' | 'drain' | 'removal';
+  readonly kind: 'join' | 'drain' | 'removal' | 'load';
   readonly text: string;
 };
 

@@ -81,7 +81,7 @@ describe('the timeline of a group', () => {
     expect(rowOf(timeline, '0_0')).to.deep.equal(['0-70 active orders-1']);
     const text = 'orders-2-t1 missed its session timeout (45 s)';
     expect(partsOf(timeline)[1]?.reasons).to.include.members([
-      text,
+      'orders-2 missed its session timeout (45 s)',
       `Task 0_3 moved from orders-2-t1 to orders-1-t1 because ${text}`,
     ]);
     expect(timeline.marks).to.deep.equal([{ atMs: from + 50_000, kind: 'removal', text }]);
@@ -113,6 +113,88 @@ describe('the timeline of a group', () => {
     const [, pause] = partsOf(await timelineOf(group, `from=${from}`));
     expect(pause).to.include({ startMs: from + 5_000, accuracy: 'incomplete' });
     expect(pause?.reasons.at(-1)).to.include('Headgate restarted or failed over');
+  });
+
+  it('shows a full stop and the restoration after it as one pause', async () => {
+    const { group, from } = await settled();
+    await group.run(5);
+    await group.stop(2);
+    await group.stop(1);
+    await group.run(10);
+    await group.join(1);
+    await group.run(4);
+    await restore(group, 30);
+    await group.run(5, { lag: 0 });
+    const timeline = await timelineOf(group, `from=${from}`);
+    expect(rowOf(timeline).map((part) => part.replace(/#.*/, ''))).to.deep.equal([
+      '0-5 active orders-2',
+      '5-50 pause estimate',
+      '50-54 active orders-1',
+    ]);
+    expect(rowOf(timeline, '0_0')[1]).to.equal('5-15 pause incomplete');
+  });
+
+  it('continues a restoration through a load of the group, which it marks', async () => {
+    const { group, from } = await crashed();
+    await group.reload(10);
+    await restore(group, 20, [3]);
+    await group.run(5, { lag: 0 });
+    const timeline = await timelineOf(group, `from=${from}`);
+    expect(rowOf(timeline).slice(1)).to.deep.equal([
+      '5-92 pause estimate',
+      '92-96 active orders-1',
+    ]);
+    // One task was restored while Headgate was down, and the other may have run all the time.
+    expect(rowOf(timeline, '0_4').slice(1)).to.deep.equal([
+      '5-60 pause incomplete',
+      '60-71 unknown',
+      '71-96 active orders-1',
+    ]);
+    expect(rowOf(timeline, '0_0').slice(1)).to.deep.equal([
+      '60.5-71 unknown',
+      '71-96 active orders-1',
+    ]);
+    expect(timeline.marks.at(-1)).to.include({ atMs: from + 71_000, kind: 'load' });
+    await group.reload();
+    expect(rowOf(await timelineOf(group, `from=${from}`))[1]).to.equal('5-92 pause estimate');
+  });
+
+  it('does not join a restoration after a load to a pause that had ended', async () => {
+    const { group, from } = await crashed();
+    await group.run(9, { lag: 0 });
+    await group.reload(10);
+    await restore(group, 10);
+    await group.run(5, { lag: 0 });
+    expect(rowOf(await timelineOf(group, `from=${from}`)).slice(1)).to.deep.equal([
+      '5-62 pause estimate',
+      '62-62.5 active orders-1',
+      '62.5-80 unknown',
+      '80-91 pause estimate',
+      '91-95 active orders-1',
+    ]);
+  });
+
+  it('gives the threads of a crashed process one cause', async () => {
+    const { group } = await settled();
+    for (const n of [3, 4]) {
+      group.clientIds.set(n, `orders-3-StreamThread-${n - 2}-consumer`);
+      await group.join(n, { processId: 'p3' });
+    }
+    await group.run(20, { lag: 0 });
+    const from = group.harness.clock.nowMs();
+    await group.run(1);
+    for (const n of [3, 4]) {
+      expect(group.members.get(n)?.assigned.active).not.to.be.empty;
+      group.members.delete(n);
+    }
+    await group.run(60, { lag: 0 });
+    const { rows } = await timelineOf(group, `from=${from}`);
+    const long = rows
+      .flatMap(({ parts }) => parts)
+      .filter(({ kind, startMs, endMs }) => kind === 'pause' && endMs - startMs > 40_000);
+    expect(long.map(({ reasons }) => reasons[0])).to.deep.equal(
+      Array(3).fill('orders-3 missed its session timeout (45 s)'),
+    );
   });
 
   it('shows the warm-up of a drain, and names the drain that did not finish', async () => {
@@ -184,7 +266,7 @@ describe('the timeline of a group', () => {
     await group.run(60, { lag: 0 });
     const [before, pause, after] = partsOf(await timelineOf(group, `from=${from}`), task);
     expect(pause).to.include({ kind: 'pause', startMs: before?.endMs, endMs: after?.startMs });
-    expect(pause?.reasons[0]).to.match(/NotReady.*, and then orders-2-t1 missed its session/);
+    expect(pause?.reasons[0]).to.match(/NotReady.*, and then orders-2 missed its session/);
   });
 
   it('does not take a change during the read of the journal for a lost entry', async () => {

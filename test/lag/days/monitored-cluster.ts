@@ -1,9 +1,10 @@
+import { sessionKey } from '../../../actors/shard/shard-timers.ts';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
 import { ConsoleApi } from '../../../src/admin/api/console-api.ts';
 import { GroupObserver } from '../../../src/admin/api/diagnosis/group-observer.ts';
 import { GroupViews } from '../../../src/admin/api/views/groups.ts';
 import { lagView } from '../../../src/admin/api/views/lag.ts';
-import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
+import { type AdminDependencies, shardFor } from '../../../src/admin/dependencies.ts';
 import { requireGroup } from '../../../src/admin/route.ts';
 import { BuiltInStore } from '../../../src/description/built-in-store.ts';
 import { DescribingRouter } from '../../../src/description/describing-router.ts';
@@ -45,7 +46,13 @@ export class MonitoredCluster {
       topics,
       settings: { numWarmupReplicas: 2 },
       coordinator: { storesDescriptions: true, offsetsStoredUpstream: true },
-      overrides: { journal: { write: (draft) => history.write(draft) }, watcher: metrics.groups },
+      overrides: {
+        journal: {
+          write: (draft) => history.write(draft),
+          reported: (...report) => history.reported(...report),
+        },
+        watcher: metrics.groups,
+      },
     });
     const { shards, routerOptions, log, assignor } = this.harness;
     const { settings, behaviour } = routerOptions;
@@ -60,6 +67,14 @@ export class MonitoredCluster {
       bytesMax: 10_000,
     });
     this.router = router;
+    history.follow({
+      clock,
+      tracksLag: true,
+      view: (groupId) => router.view(groupId),
+      silenceMs: (groupId, memberId) =>
+        shardFor(groupId, shards.all).timers.elapsedMs(sessionKey(groupId, memberId)),
+    });
+    shards.watch(history);
     const shared = { coordinator: router, topics, clock, log };
     const { source } = this.#partitions;
     const lag = new LagSampler({ ...shared, source, intervalMsOf: () => 15_000 });

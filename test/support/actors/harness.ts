@@ -5,6 +5,7 @@ import type {
   GroupWatcher,
   JournalDraft,
   JournalEntry,
+  JournalPort,
   PatternsPort,
   PendingAnalysis,
   RecordLog,
@@ -218,6 +219,8 @@ export class Harness {
   readonly router: Router;
   readonly routerOptions: RouterOptions;
   settings: GroupSettings;
+  /** Receives the reports that the shards pass to the journal. */
+  onReport: JournalPort['reported'];
 
   constructor(options: HarnessOptions) {
     this.clock = options.clock ?? new ManualClock();
@@ -260,6 +263,7 @@ export class Harness {
           this.drafts.push(draft);
           this.journal.push(wordEntry(draft));
         },
+        reported: (...report) => this.onReport?.(...report),
       },
       watcher,
       log: this.log,

@@ -1,6 +1,6 @@
 import { reconstructAssignment, retainedEpochs } from '../../../history/assignment-at.ts';
 import { classicTimeline } from '../../../history/classic/timeline.ts';
-import { rebalanceTimeline } from '../../../history/rebalances.ts';
+import { otherPauses, rebalanceTimeline } from '../../../history/rebalances.ts';
 import { narrowToTask, taskHistory } from '../../../history/task-history.ts';
 import { findTaskMoves } from '../../../history/task-moves.ts';
 import type { Timeline } from '../../../history/timeline/types.ts';
@@ -74,6 +74,7 @@ export class HistoryViews {
     return {
       nowMs,
       rebalances: await this.#slicer.run(withPauseLabels(timeline, entries)),
+      otherPauses: await this.#slicer.run(otherPauses(entries, pauses)),
       epochs: retainedEpochs(entries),
     };
   }
@@ -126,11 +127,12 @@ export class HistoryViews {
     // A change that the entries lack would look like a lost entry. A second read is much shorter.
     if (view.group !== before && rereads > 0) return this.timeline(groupId, query, rereads - 1);
     const { sessionTimeoutMs } = settings.group(groupId);
+    const loadedAtMs = history.loadedAtMs(groupId);
     const nowMs = clock.nowMs();
     const silentMs = await this.#slicer.run(absentMembers(view, this.#dependencies));
     const incompleteUntilMs = await this.#incompleteUntilMs(groupId, entries);
     const source = { group: view.group, entries, incompleteUntilMs, unrecorded, silentMs, nowMs };
-    return this.#slicer.run(timelineView({ ...source, sessionTimeoutMs }, query));
+    return this.#slicer.run(timelineView({ ...source, sessionTimeoutMs, loadedAtMs }, query));
   }
 
   close(): void {

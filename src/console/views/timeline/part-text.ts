@@ -1,3 +1,4 @@
+import type { OverviewResponse } from '../../../admin/api/types.ts';
 import type { TimelineMark, TimelinePart } from '../../../history/timeline/types.ts';
 import { formatDuration } from '../../lib/format.ts';
 
@@ -8,6 +9,7 @@ export const MARK_SYMBOLS: Readonly<Record<TimelineMark['kind'], string>> = {
   join: '▲',
   drain: '◆',
   removal: '▼',
+  load: '●',
 };
 
 /** Identifies a part within its row. */
@@ -31,6 +33,27 @@ export const isNotablePause = (part: TimelinePart): boolean =>
 export function durationText(part: TimelinePart): string {
   const qualifier = part.accuracy === 'estimate' ? 'about ' : 'at least ';
   return `${part.accuracy ? qualifier : ''}${formatDuration(durationOf(part))}`;
+}
+
+/** Words the durations of pauses that are sorted with the longest first, such as "about 8 s to 12 s". */
+export function rangeText(parts: readonly TimelinePart[]): string {
+  const range = new Set([...parts.slice(-1), ...parts.slice(0, 1)].map(durationText));
+  return [...range].join(' to ').replace(/^((about|at least) .* to )\2 /, '$1');
+}
+
+/** Says that no pause was measured. Tasks can stand still in other ways, which the headline then names. */
+export function noPauseText({
+  verdict,
+  diagnosis,
+}: Pick<OverviewResponse, 'verdict' | 'diagnosis'>): string {
+  const standsStill =
+    verdict === 'Stalled' ||
+    verdict === 'Stopped' ||
+    verdict === 'Failing' ||
+    diagnosis.findings.some(({ kind }) => kind === 'restoringTask');
+  return standsStill
+    ? 'The timeline has not measured the problem that the headline names. The Lag tab shows the tasks that stand still.'
+    : 'Headgate measured no change of owner or restoration that paused a task for a second or more. The Lag tab shows tasks that stall.';
 }
 
 export function titleOf(part: TimelinePart): string {

@@ -21,6 +21,8 @@ const MARK_PX = 30;
 const MARK_LINES = 3;
 /** A label is omitted if it does not fit, because process names differ only at their ends. */
 const CHARACTER_PX = 6.5;
+/** The label of a pause is bold, and has padding. */
+const PAUSE_LABEL = { characterPx: 7.2, paddingPx: 10 };
 const SHADES = 6;
 
 type Props = { readonly timeline: Timeline; readonly selected: TimelinePart | undefined };
@@ -57,6 +59,8 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
     const { kind, process = '', accuracy = '' } = part;
     const [left, right] = [xOf(part.startMs), xOf(part.endMs)];
     const labels = { active: process, warmup: '', pause: durationText(part), unknown: 'unknown' };
+    const { characterPx, paddingPx } =
+      kind === 'pause' ? PAUSE_LABEL : { characterPx: CHARACTER_PX, paddingPx: 0 };
     const brief = kind === 'pause' && !isNotablePause(part) ? 'brief' : '';
     const fades = row.some((each) => each.accuracy === 'incomplete' && each.endMs === part.startMs);
     const title = escapeLine(`${task}: ${titleOf(part)}, from ${formatTime(part.startMs)}`);
@@ -73,7 +77,7 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
         onClick={() => setParameters({ task, part: idOf(part) })}
         onKeyDown={moveSelection}
       >
-        {right - left >= labels[kind].length * CHARACTER_PX && labels[kind] && (
+        {right - left >= labels[kind].length * characterPx + paddingPx && labels[kind] && (
           <Text>{labels[kind]}</Text>
         )}
       </button>

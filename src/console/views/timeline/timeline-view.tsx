@@ -15,10 +15,11 @@ import { useShortcut } from '../../lib/use-shortcut.ts';
 import type { ViewProps } from '../view-props.ts';
 import {
   durationOf,
-  durationText,
   findPart,
   isNotablePause,
   MARK_SYMBOLS,
+  noPauseText,
+  rangeText,
   titleOf,
 } from './part-text.ts';
 import { TimelineChart } from './timeline-chart.tsx';
@@ -35,7 +36,8 @@ const KEYS = {
 };
 const CAUSES_MAX = 5;
 
-export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
+export function TimelineView({ group }: ViewProps): JSX.Element {
+  const { groupId } = group;
   const { from, to, minutes, rebalance, page, task = '', part = '' } = useRoute().parameters;
   const resource = useResource('timeline', { group: groupId, from, to, minutes, rebalance, page });
   const selected = findPart(
@@ -69,7 +71,7 @@ export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
               <EmptyState title={timeline.notice} />
             ) : (
               <>
-                <Causes timeline={timeline} />
+                <Causes timeline={timeline} group={group} />
                 <TimelineChart timeline={timeline} selected={selected} />
               </>
             )
@@ -84,7 +86,10 @@ export function TimelineView({ group: { groupId } }: ViewProps): JSX.Element {
 }
 
 /** Groups the pauses of the page by their cause, the longest first. */
-function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline }): JSX.Element {
+function Causes({
+  timeline: { rows, taskCount },
+  group,
+}: ViewProps & { readonly timeline: Timeline }): JSX.Element {
   const pauses = rows.flatMap(({ task, parts }) =>
     parts.filter(isNotablePause).map((part) => ({ ...part, task })),
   );
@@ -100,14 +105,13 @@ function Causes({ timeline: { rows, taskCount } }: { readonly timeline: Timeline
       {rows.length < taskCount && (
         <p class="muted">The tasks with the longest pauses come first. On this page:</p>
       )}
-      {causes.size === 0 && <p>No pause of a second or more was observed.</p>}
+      {causes.size === 0 && <p>{noPauseText(group)}</p>}
       {[...causes].slice(0, CAUSES_MAX).map(([cause, parts]) => {
         const tasks = [...new Set(parts.map(({ task }) => task))].sort(compareNaturally);
-        const range = new Set([...parts.slice(-1), ...parts.slice(0, 1)].map(durationText));
         return (
           <p key={cause}>
             <strong>
-              <Text>{`${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.join(', ')} paused for ${[...range].join(' to ').replace('to about', 'to')}.`}</Text>
+              <Text>{`${tasks.length === 1 ? 'Task' : 'Tasks'} ${tasks.join(', ')} paused for ${rangeText(parts)}.`}</Text>
             </strong>{' '}
             Cause: <Text>{cause}</Text>
           </p>
@@ -154,7 +158,7 @@ function Events({ timeline: { marks, markCount } }: { readonly timeline: Timelin
       <p>
         A pause lasts from the old owner's last sign of life until the new owner has restored the
         state. Select a part for its times and reason. Pauses are deduced from heartbeats, so they
-        omit a group's first restoration, a hung thread, and the client's time to close a task.
+        omit a hung thread, a brief restoration, and the client's time to close a task.
       </p>
     </div>
   );
