@@ -13,7 +13,7 @@ import { outageText } from './api/diagnosis/outage-finding.ts';
 import { AuditLog } from './audit-log.ts';
 import { CONSOLE_REDIRECT, isFromBrowser } from './console-assets.ts';
 import { checkHost } from './host-check.ts';
-import { HttpError } from './http-error.ts';
+import { ABANDONED, HttpError } from './http-error.ts';
 import { monitoringRoutes } from './instance-routes.ts';
 import { HEADER_BYTES_MAX } from './request-limits.ts';
 import type { HttpResponse } from './route.ts';
@@ -29,7 +29,6 @@ const STREAM_TIMEOUT_MS = 30 * 60_000;
 const CHUNK_BYTES = 64 * 1_024;
 const PIPELINED_MAX = 32;
 /** No client receives this error. It ends the work that is left when a response closes. */
-const ABANDONED = new HttpError(503, 'The client no longer waits for the response');
 const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
 /** Attaches a Fastify application with the admin routes to a server that is not yet listening. */
@@ -193,18 +192,26 @@ async function handleInScope(
   options: AdminOptions,
 ): Promise<HttpResponse> {
   const { scope, isLiveView } = route;
-  const { groupId, url } = request;
+  const { groupId, url, signal } = request;
   await requestSlicer.turn();
   if (scope.kind === 'thisInstance' || (scope.kind === 'groupOwner' && groupId === ''))
     return route.handle(request, options);
   const handle = async () => {
-    if (options.relay !== undefined) return options.relay.handle(route, request);
+    // The relay turns an error into a response, which other consoles would then share.
+    if (options.relay !== undefined)
+      return options.relay
+        .handle(route, request)
+        .finally(() => isLiveView && signal.throwIfAborted());
     requireLoaded(scope, groupId, options);
     return route.handle(request, options);
   };
-  return streamIfLarge(
-    await (isLiveView ? options.live.share(groupId || null, url, handle) : handle()),
-  );
+  // A shared view stops when the client that began it has gone, so a client that still waits begins it again.
+  const share = (): Promise<HttpResponse> =>
+    options.live.share(groupId || null, url, handle).catch((error: unknown) => {
+      if (error !== ABANDONED || signal.aborted) throw error;
+      return share();
+    });
+  return streamIfLarge(await (isLiveView ? share() : handle()));
 }
 
 /** Streams a large body, so that the server disconnects a client that stops reading it. */

@@ -40,3 +40,6 @@ export class HttpError extends Error {
     this.body = { error: message, ...(code && { code }) };
   }
 }
+
+/** The reason with which a request's signal aborts. */
+export const ABANDONED = new HttpError(503, 'The client no longer waits for the response');

@@ -19,7 +19,7 @@ export type RouteRequest<Q extends QueryParameters = QueryParameters> = {
   readonly groupId: string;
   /** The JSON body of a POST request. It matches the route's schema. */
   readonly body: unknown;
-  /** Aborts when nobody waits for the response. It never does for another instance's request. */
+  /** Aborts when nobody waits for the response. For another instance's request, that is at its timeout. */
   readonly signal: AbortSignal;
 };
 

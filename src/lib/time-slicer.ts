@@ -4,6 +4,12 @@ import { systemClock } from './clock.ts';
 /** A computation that yields wherever it may be paused. */
 export type Work<T> = Generator<void, T>;
 
+/** Runs the computations of one request. They take no further step once `signal` aborts. */
+export type RequestSlicer = {
+  readonly signal?: AbortSignal;
+  run<T>(work: Work<T>): Promise<T>;
+};
+
 /**
  * Slices are short because handling a heartbeat takes several event loop iterations, and each
  * iteration can be delayed by one slice.
@@ -39,6 +45,10 @@ export class TimeSlicer {
         }
       });
     });
+  }
+
+  until(signal: AbortSignal): RequestSlicer {
+    return { signal, run: (work) => this.run(work, signal) };
   }
 
   /** Waits for a slice, in which the caller runs until its next `await`. */

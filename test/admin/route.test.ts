@@ -4,11 +4,16 @@ import type { Population } from '../../bench/checkout/admin/population.ts';
 import { requestsByRoute } from '../../bench/checkout/admin/requests.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import { ConsoleApi } from '../../src/admin/api/console-api.ts';
+import { LiveUpdates } from '../../src/admin/api/live-updates.ts';
 import type { AdminDependencies } from '../../src/admin/dependencies.ts';
 import { AdminCalls } from '../../src/admin/relay/admin-calls.ts';
+import { type HttpResponse, json, type RouteRequest } from '../../src/admin/route.ts';
 import { routesFor } from '../../src/admin/routes.ts';
 import type { ShardOwners } from '../../src/ha/relay/shard-owners.ts';
+import { unlessAborted } from '../../src/lib/unless-aborted.ts';
+import { ManualClock } from '../support/manual-clock.ts';
 import { AdminFixture, entry, SHARDS, shardStatus } from '../support/server/admin-fixture.ts';
+import { waitFor } from '../support/wait-for.ts';
 
 const apiRoutes = new ConsoleApi({
   history: { subscribe: () => {}, recentPauses: () => [] },
@@ -53,6 +58,36 @@ describe('admin routes', () => {
     }
     expect(others).to.deep.equal(['/groups/orders/journal 200']);
     expect(await fixture.request('/charts/group.json')).to.include({ status: 200 });
+  });
+
+  it('build a shared view again for a client that waits, if the one that began it has gone', async () => {
+    const live = new LiveUpdates<HttpResponse>({
+      fingerprint: async () => [],
+      clock: new ManualClock(),
+      log: fixture.log,
+    });
+    live.subscribe('orders');
+    let [builds, requests] = [0, 0];
+    const view = {
+      ...(apiRoutes.find(({ path }) => path[1] === 'timeline') ?? expect.fail()),
+      handle: async ({ signal }: RouteRequest) =>
+        ++builds === 1 ? unlessAborted(new Promise<never>(() => {}), signal) : json({ builds }),
+    };
+    const share: typeof live.share = (...args) => {
+      requests++;
+      return live.share(...args);
+    };
+    await fixture.open({ apiRoutes: [view], live: { subscribe: live.subscribe, share } });
+    const { host, port } = fixture.server.address;
+    const path = '/api/timeline?group=orders';
+    const first = new AbortController();
+    fetch(`http://${host}:${port}${path}`, { signal: first.signal }).catch(() => {});
+    await waitFor('the first build', () => builds === 1 || undefined);
+    const second = fixture.requestJson(path);
+    await waitFor('the second request', () => requests === 2 || undefined);
+    first.abort();
+    expect(await second).to.deep.equal({ status: 200, body: { builds: 2 } });
+    live.close();
   });
 
   it('take the group from the query only if the path has none', async () => {

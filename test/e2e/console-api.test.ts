@@ -1,12 +1,20 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { expect } from 'chai';
+import { LONG_SESSIONS } from '../../bench/lib/server-process.ts';
 import type * as api from '../../src/admin/api/types.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../src/client/member.ts';
+import type { Timeline } from '../../src/history/timeline/types.ts';
 import type { LagResponse } from '../../src/lag/types.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import { extendedSuite } from '../support/extended.ts';
 import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
+import { freePorts } from '../support/oracle.ts';
 import { withDefaultCoordinator } from '../support/server/default-coordinator.ts';
+import { inTemporaryFolder } from '../support/temporary-folder.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const GROUP = '../<b>"a" & b?#\u001b';
@@ -188,4 +196,47 @@ describe("the console's API", () => {
       },
     ).finally(() => cluster.stop());
   });
+});
+
+extendedSuite("the console's API with a heap of 512 MiB", () => {
+  it('survives 32 abandoned requests for a timeline of 100,000 tasks, and answers the next', () =>
+    inTemporaryFolder(async (folder) => {
+      const port = await freePorts(1);
+      const args = ['serve', '--data-dir', folder, '--port', '0', '--admin-port', `${port}`];
+      const server = new HeadgateProcess(
+        [...args, ...LONG_SESSIONS.flatMap((each) => ['--set', each])],
+        ['--max-old-space-size=512'],
+      );
+      try {
+        const connection = await ClientConnection.open(await server.ready(), { clientId: 'test' });
+        const topics = Array.from({ length: 100 }, (_, index) => `in-${index}`);
+        await connection.request('CreateTopics', {
+          topics: topics.map((name) => ({ name, numPartitions: PARTITIONS, replicationFactor: 1 })),
+        });
+        const subtopologies = topics.map((name, index) => ({
+          subtopologyId: `${index}`,
+          sourceTopics: [name],
+        }));
+        const member = new ScriptedMember(connection, {
+          groupId: GROUP,
+          topology: { epoch: 0, subtopologies },
+        });
+        expectAccepted(await member.join(), 'join');
+        const isAssigned = async () => {
+          await member.acknowledge();
+          return member.owned.activeTasks.length > 0 || undefined;
+        };
+        await waitFor('the assignment', isAssigned, { timeoutMs: 60_000, pause: () => sleep(500) });
+        connection.close();
+        const { get, send } = clientOf(`127.0.0.1:${port}`, GROUP);
+        const signal = AbortSignal.timeout(1_000);
+        await Promise.allSettled(
+          Array.from({ length: 32 }, (_, page) => send('timeline', { page: page + 1 }, { signal })),
+        );
+        await sleep(500);
+        expect(await get<Timeline>('timeline')).to.include({ taskCount: 100 * PARTITIONS });
+      } finally {
+        await server.kill('SIGKILL');
+      }
+    }));
 });

@@ -1,7 +1,7 @@
 import { MemberNames } from '../../history/member-names.ts';
 import { selectSubject } from '../../lag/inputs.ts';
 import { formatHostPort } from '../../lib/host-port.ts';
-import { requestSlicer, type Work } from '../../lib/time-slicer.ts';
+import { type RequestSlicer, requestSlicer, type Work } from '../../lib/time-slicer.ts';
 import type { GroupHealth } from '../../observe/per-group-metrics.ts';
 import { type AdminDependencies, handoverView, shardFor } from '../dependencies.ts';
 import { holdViews } from '../holds.ts';
@@ -61,7 +61,11 @@ type GroupViewRoute<Q extends QueryParameters> = Pick<
   'description' | 'query' | 'errors'
 > & {
   readonly name: string;
-  readonly build: (groupId: string, query: QueryValues<Q>) => Promise<object>;
+  readonly build: (
+    groupId: string,
+    query: QueryValues<Q>,
+    slicer: RequestSlicer,
+  ) => Promise<object>;
 };
 
 /** Serves the web console's routes under `/api/`. No route modifies a group. */
@@ -122,8 +126,8 @@ export class ConsoleApi {
           }),
         },
         isLiveView: true,
-        handle: ({ query: { search = '', limit } }) =>
-          this.#respond(() => this.#list(search, limit)),
+        handle: ({ query: { search = '', limit }, signal }) =>
+          this.#respond(signal, (slicer) => this.#list(search, limit, slicer)),
       }),
       defineRoute({
         path: ['api', 'classic-groups'],
@@ -139,8 +143,10 @@ export class ConsoleApi {
           }),
         },
         isLiveView: true,
-        handle: ({ query: { search = '', limit } }, dependencies) =>
-          this.#respond(() => this.#slicer.run(classicGroupList(dependencies, search, limit))),
+        handle: ({ query: { search = '', limit }, signal }, dependencies) =>
+          this.#respond(signal, (slicer) =>
+            slicer.run(classicGroupList(dependencies, search, limit)),
+          ),
       }),
       ...this.#groupRoutes(),
       {
@@ -156,8 +162,10 @@ export class ConsoleApi {
           422: 'The change is impossible or too large',
           429: 'Other what-if requests are running',
         },
-        handle: ({ groupId, body }) =>
-          this.#respond(() => this.#simulator.run(groupId, body as WhatIfRequest)),
+        handle: ({ groupId, body, signal }) =>
+          this.#respond(signal, (slicer) =>
+            this.#simulator.run(groupId, body as WhatIfRequest, slicer),
+          ),
       },
       defineRoute({
         path: ['api', 'events'],
@@ -191,23 +199,22 @@ export class ConsoleApi {
 
   #groupRoutes(): readonly Route[] {
     const { settings, shards } = this.#dependencies;
-    const slicer = this.#slicer;
     const view = (groupId: string) => requireGroup(groupId, this.#dependencies);
     return [
       this.#groupRoute({
         name: 'group',
         description: 'overview and diagnosis of a group',
-        build: (id) => slicer.run(this.#groups.overview(view(id))),
+        build: (id, _, slicer) => slicer.run(this.#groups.overview(view(id))),
       }),
       this.#groupRoute({
         name: 'members',
         description: 'members and processes of a group',
-        build: (id) => slicer.run(membersWithAbsence(view(id), this.#dependencies)),
+        build: (id, _, slicer) => slicer.run(membersWithAbsence(view(id), this.#dependencies)),
       }),
       this.#groupRoute({
         name: 'tasks',
         description: 'current and target owners of each task, with warm-up progress',
-        build: async (id) => {
+        build: async (id, _, slicer) => {
           const group = handoverView(view(id), this.#dependencies);
           const { byTask } = await slicer.run(holdViews(group));
           const timers = silenceTimers(id, this.#dependencies);
@@ -226,36 +233,36 @@ export class ConsoleApi {
         name: 'lag',
         description: 'lag by task, member and subtopology, and its last hour',
         query: LAG_QUERY,
-        build: (id, query) => slicer.run(lagView(id, query, this.#dependencies)),
+        build: (id, query, slicer) => slicer.run(lagView(id, query, this.#dependencies)),
       }),
       this.#groupRoute({
         name: 'task-history',
         description: 'moves of a task and their reasons',
         query: { task: required(text('A task id, such as 0_3')) },
-        build: (id, query) => this.#history.task(id, query.task),
+        build: (id, query, slicer) => this.#history.task(id, query.task, slicer),
       }),
       this.#groupRoute({
         name: 'rebalances',
         description: 'rebalance timeline and retained epochs of a group',
-        build: (id) => this.#history.rebalances(id),
+        build: (id, _, slicer) => this.#history.rebalances(id, slicer),
       }),
       this.#groupRoute({
         name: 'timeline',
         description: 'owners, warm-ups and pauses of each task during a period',
         query: TIMELINE_QUERY,
-        build: (id, query) => this.#history.timeline(id, query),
+        build: (id, query, slicer) => this.#history.timeline(id, query, slicer),
       }),
       this.#groupRoute({
         name: 'assignment',
         description: 'assignment at a retained epoch',
         query: { epoch: required(integer('An assignment epoch')) },
         errors: { 404: 'The group does not exist or the epoch is not retained' },
-        build: (id, query) => this.#history.assignment(id, query.epoch),
+        build: (id, query, slicer) => this.#history.assignment(id, query.epoch, slicer),
       }),
       this.#groupRoute({
         name: 'machines',
         description: 'current states and recent transitions of the state machines',
-        build: async (id) => {
+        build: async (id, _, slicer) => {
           const live = handoverView(view(id), this.#dependencies);
           const shard = shardFor(id, shards);
           const marks = await slicer.run(chartMarks('handover', live, shard));
@@ -266,22 +273,22 @@ export class ConsoleApi {
         name: 'machine-events',
         description: 'events of the state machines, and the group after one of them',
         query: MACHINE_EVENTS_QUERY,
-        build: (id, query) => this.#history.machineEvents(id, query),
+        build: (id, query, slicer) => this.#history.machineEvents(id, query, slicer),
       }),
       this.#groupRoute({
         name: 'topology',
         description: 'topology graph with task owners and missing topics',
-        build: (id) => topologyView(view(id), this.#dependencies, slicer),
+        build: (id, _, slicer) => topologyView(view(id), this.#dependencies, slicer),
       }),
       this.#groupRoute({
         name: 'classic-group',
         description: 'observed members and tasks of a classic Streams group',
-        build: (id) => slicer.run(classicGroupView(this.#dependencies, id)),
+        build: (id, _, slicer) => slicer.run(classicGroupView(this.#dependencies, id)),
       }),
       this.#groupRoute({
         name: 'classic-rebalances',
         description: 'rebalances of a group under the classic protocol',
-        build: (id) => this.#history.classicRebalances(id),
+        build: (id, _, slicer) => this.#history.classicRebalances(id, slicer),
       }),
     ];
   }
@@ -295,22 +302,27 @@ export class ConsoleApi {
       scope: GROUP_OWNER,
       isLiveView: true,
       errors: { ...GROUP_ERRORS, ...route.errors },
-      handle: ({ groupId, query }) => this.#respond(() => build(groupId, query as QueryValues<Q>)),
+      handle: ({ groupId, query, signal }) =>
+        this.#respond(signal, (slicer) => build(groupId, query as QueryValues<Q>, slicer)),
     };
   }
 
-  async #list(search: string, limit: number): Promise<GroupListResponse> {
+  async #list(search: string, limit: number, slicer: RequestSlicer): Promise<GroupListResponse> {
     const [bootstrapAddress = ''] = this.#dependencies.addresses().map(formatHostPort);
-    return { bootstrapAddress, ...(await this.#slicer.run(this.#groups.list(search, limit))) };
+    return { bootstrapAddress, ...(await slicer.run(this.#groups.list(search, limit))) };
   }
 
-  async #respond(view: () => Promise<object>): Promise<HttpResponse> {
+  /** Builds a view, which stops as soon as its client has gone. */
+  async #respond(
+    signal: AbortSignal,
+    view: (slicer: RequestSlicer) => Promise<object>,
+  ): Promise<HttpResponse> {
     if (this.#isClosed) throw new HttpError(503, 'The coordinator is stopping');
     if (this.#builds >= BUILDS_MAX)
       throw new HttpError(503, `${BUILDS_MAX} other views are being built. Try again shortly.`);
     this.#builds++;
     try {
-      return await jsonInSlices(await view());
+      return await jsonInSlices(await view(this.#slicer.until(signal)), signal);
     } finally {
       this.#builds--;
     }

@@ -5,10 +5,11 @@ import type { Log } from '../../../actors/ports.ts';
 import type { PeerHandlers } from '../../ha/peer/peer-channel.ts';
 import type { Params, ResultInput } from '../../ha/peer/protocol.ts';
 import type { Owner, ShardOwners } from '../../ha/relay/shard-owners.ts';
+import { systemClock } from '../../lib/clock.ts';
 import { requestSlicer } from '../../lib/time-slicer.ts';
 import type { Fingerprint, Subject } from '../api/live-updates.ts';
 import type { AdminDependencies } from '../dependencies.ts';
-import { HttpError } from '../http-error.ts';
+import { ABANDONED, HttpError } from '../http-error.ts';
 import type { HttpResponse } from '../route.ts';
 import { json, parseRequest, type Route, type RouteRequest } from '../route.ts';
 
@@ -87,11 +88,16 @@ export class AdminCalls {
     const route = this.#local.routes.find((candidate) => routeName(candidate) === params.route);
     if (route === undefined) throw new Error(`${NO_ROUTE} /${params.route}`);
     const { url, body }: RouteRequest = JSON.parse(params.request.toString());
-    const request = () => parseRequest(route, url, body);
-    const response = await this.#run(params.shards, route, request).catch((err: unknown) => {
-      this.#log.error({ err, url }, 'Admin request failed');
-      throw new Error("Internal error; see that instance's log");
-    });
+    // The calling instance does not say when its client has gone, but it waits no longer than this.
+    const abandoned = new AbortController();
+    const cancelDeadline = systemClock.after(TIMEOUT_MS, () => abandoned.abort(ABANDONED));
+    const request = () => parseRequest(route, url, body, abandoned.signal);
+    const response = await this.#run(params.shards, route, request)
+      .finally(cancelDeadline)
+      .catch((err: unknown) => {
+        this.#log.error({ err, url }, 'Admin request failed');
+        throw new Error("Internal error; see that instance's log");
+      });
     const headers = Object.entries(response?.headers ?? {}).map(([name, value]) => ({
       name,
       value,

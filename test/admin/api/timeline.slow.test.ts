@@ -399,6 +399,33 @@ describe('the timeline of a group', () => {
     expect(parts[0]?.reasons[0]).to.include('Choose a shorter period');
   });
 
+  it('builds one timeline at a time, and none whose client has gone', async () => {
+    const dependencies = dependenciesOf((await settled()).group);
+    let reads = 0;
+    // The first build never gets its entries.
+    const read: typeof dependencies.journal.read = (groupId, options) => {
+      reads++;
+      return groupId === 'g' ? dependencies.journal.read(groupId, options) : new Promise(() => {});
+    };
+    const views = new HistoryViews(
+      { ...dependencies, journal: { ...dependencies.journal, read } },
+      requestSlicer,
+    );
+    const query = parseQuery(TIMELINE_QUERY, new URLSearchParams()) as TimelineQuery;
+    const client = new AbortController();
+    const abandoned = ['blocked', 'g'].map((groupId) =>
+      views.timeline(groupId, query, requestSlicer.until(client.signal)).catch((reason) => reason),
+    );
+    const next = views.timeline('g', query);
+    for (let turn = 0; turn < 10; turn++) await requestSlicer.turn();
+    expect(reads).to.equal(1);
+    client.abort('gone');
+    expect(await Promise.all(abandoned)).to.deep.equal(['gone', 'gone']);
+    expect((await next).rows).to.have.length(6);
+    expect(reads).to.equal(2);
+    views.close();
+  });
+
   for (const query of [
     'from=yesterday',
     'to=-1',

@@ -1,6 +1,6 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { Group } from '../../../../machines/model/group.ts';
-import { mapInSteps, type TimeSlicer, type Work } from '../../../lib/time-slicer.ts';
+import { mapInSteps, type RequestSlicer, type Work } from '../../../lib/time-slicer.ts';
 import { svgRenderer } from '../../../topology-view/render/render-topology.ts';
 import { LayoutError, type LayoutInput } from '../../../topology-view/render/svg.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
@@ -23,13 +23,17 @@ const drawings = new RecentCache<Drawing>(DRAWINGS_MAX);
 export async function topologyView(
   view: GroupView,
   { descriptions, topics }: AdminDependencies,
-  slicer: TimeSlicer,
+  slicer: RequestSlicer,
 ): Promise<TopologyResponse> {
   // If the description store is down, the heartbeat's topology still shows owners and topics.
   const history = await descriptions?.history(view.group.groupId).catch(() => undefined);
   const stored = history?.versions.find(({ version }) => version === history.current);
-  const source = await currentTopology(view, stored, topics);
-  const { layout, missingTopics, nodeIds } = await renderThread.run('outlineTopology', source);
+  const source = await currentTopology(view, stored, topics, slicer.signal);
+  const { layout, missingTopics, nodeIds } = await renderThread.run(
+    'outlineTopology',
+    source,
+    slicer.signal,
+  );
   const { svg, svgError } = await drawings.update(JSON.stringify(layout), async (cached) => {
     const drawing = await cached;
     const isUsable =

@@ -1,6 +1,6 @@
 import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import { ThreadSlots } from '../../../../workers/threads/thread-slots.ts';
-import type { TimeSlicer } from '../../../lib/time-slicer.ts';
+import type { RequestSlicer } from '../../../lib/time-slicer.ts';
 import type { AdminDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
 import { requireGroup } from '../../route.ts';
@@ -35,34 +35,42 @@ type Dependencies = Pick<AdminDependencies, 'coordinator' | 'pool'>;
  */
 export class Simulator {
   readonly #dependencies: Dependencies;
-  readonly #slicer: TimeSlicer;
+  readonly #slicer: RequestSlicer;
   readonly #slot = new ThreadSlots(1);
   #pending = 0;
 
-  constructor(dependencies: Dependencies, slicer: TimeSlicer) {
+  constructor(dependencies: Dependencies, slicer: RequestSlicer) {
     this.#dependencies = dependencies;
     this.#slicer = slicer;
   }
 
-  async run(groupId: string, request: WhatIfRequest): Promise<WhatIfResponse> {
+  async run(
+    groupId: string,
+    request: WhatIfRequest,
+    slicer = this.#slicer,
+  ): Promise<WhatIfResponse> {
     this.#pending++;
     try {
       if (this.#pending > PENDING_MAX || !(await this.#slot.acquire(QUEUE_TIMEOUT_MS))) {
         throw new HttpError(429, 'Other what-if requests are running. Try again shortly.');
       }
-      return await this.#simulate(groupId, request).finally(() => this.#slot.release());
+      return await this.#simulate(groupId, request, slicer).finally(() => this.#slot.release());
     } finally {
       this.#pending--;
     }
   }
 
-  async #simulate(groupId: string, request: WhatIfRequest): Promise<WhatIfResponse> {
+  async #simulate(
+    groupId: string,
+    request: WhatIfRequest,
+    slicer: RequestSlicer,
+  ): Promise<WhatIfResponse> {
     const { coordinator, pool } = this.#dependencies;
     const { group } = requireGroup(groupId, { coordinator });
     const live = coordinator.problem(groupId);
     if (live === undefined)
       throw new HttpError(409, `Cannot simulate group "${groupId}": its topology is not ready`);
-    const scenario = await this.#slicer.run(buildScenario(group, live, request));
+    const scenario = await slicer.run(buildScenario(group, live, request));
     try {
       const result = await pool
         .assign(scenario.problem, { deadlineMs: RUN_DEADLINE_MS })
@@ -74,7 +82,7 @@ export class Simulator {
       const analysis = await result.analysis;
       if (analysis === undefined)
         throw new HttpError(503, 'The simulation was not analyzed in time. Try again shortly.');
-      return await this.#slicer.run(describeOutcome(scenario, result, analysis));
+      return await slicer.run(describeOutcome(scenario, result, analysis));
     } finally {
       pool.forget(SCENARIO_GROUP_ID);
     }
