@@ -52,9 +52,10 @@ export async function withDefaultServer<T>(
   settings: readonly string[],
   work: (server: ChildProcess, address: HostPort) => Promise<T>,
   env?: NodeJS.ProcessEnv,
+  main = fileURLToPath(new URL('../../src/main.js', import.meta.url)),
 ): Promise<T> {
   const dataDir = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
-  const server = startServer(dataDir, settings, env);
+  const server = startServer(main, dataDir, settings, env);
   const exited = once(server, 'exit');
   try {
     return await work(server, await waitUntilReady(server));
@@ -108,6 +109,7 @@ export async function readCpuSeconds({
 }
 
 function startServer(
+  main: string,
   dataDir: string,
   extraSettings: readonly string[],
   env: NodeJS.ProcessEnv | undefined,
@@ -125,7 +127,7 @@ function startServer(
     [
       ...SERVER_NODE_FLAGS,
       ...['--import', new URL('./report-loop-delay.js', import.meta.url).href],
-      fileURLToPath(new URL('../../src/main.js', import.meta.url)),
+      main,
       ...['serve', '--data-dir', dataDir],
       ...settings.flatMap((setting) => ['--set', setting]),
     ],

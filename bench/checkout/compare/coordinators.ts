@@ -60,13 +60,15 @@ export function withCoordinators<T>(
   });
 }
 
-async function runWorkload(
+/** @param baseline The name of the target `a`. */
+export async function runWorkload(
   { mode, warmupRounds, rounds, flags }: Workload,
   targets: Flags,
   json: string,
+  baseline = 'Kafka',
 ): Promise<Quantiles> {
   const isPaired = 'a' in targets;
-  console.error(`Running ${mode} on ${isPaired ? 'Kafka (a) and Headgate (b)' : 'Headgate'}`);
+  console.error(`Running ${mode} on ${isPaired ? `${baseline} (a) and Headgate (b)` : 'Headgate'}`);
   const summary = await runScript(
     ['test/oracle/load.mjs', ...(isPaired ? ['compare'] : []), mode],
     {

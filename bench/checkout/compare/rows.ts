@@ -30,6 +30,8 @@ export const ROWS = [
 const AGAINST_KAFKA = { baselineName: `Kafka ${KAFKA_VERSION}`, better: 'lower' } as const;
 /** A JVM's resident memory depends mostly on its heap settings, so Kafka is no baseline for it. */
 const MEMBER_BUDGET_KIB = 3;
+/** The delay is a fixed wait, which would hide the servers' share of the time. */
+export const NO_INITIAL_DELAY = 'group.streams.initial.rebalance.delay.ms=0';
 const QUICK_ROUNDS = { warmupRounds: 1, rounds: 1 };
 /** The changelogs exist beforehand, so that Kafka's CPU does not include their creation. */
 const JAVA_APPLICATION = {
@@ -152,16 +154,23 @@ function measureFleet(quick: boolean): Figures {
   });
 }
 
+export function fleetStart(members: number): Workload['flags'] {
+  return { members, groups: members / 100, connections: members / 2 };
+}
+
+export function javaStart(members: number, groups: number): Workload['flags'] {
+  return { members, groups, ...JAVA_APPLICATION };
+}
+
 function measureFleetStart(quick: boolean): Figures {
   const members = quick ? 400 : 10_000;
   const groups = members / 100;
-  // The delay is a fixed wait, which would hide the servers' share of the time.
-  const settings = ['group.streams.initial.rebalance.delay.ms=0'];
+  const settings = [NO_INITIAL_DELAY];
   return withCoordinators(async (run) => {
     const join = await run({
       mode: 'join',
       ...(quick ? QUICK_ROUNDS : { warmupRounds: 1, rounds: 5 }),
-      flags: { members, groups, connections: members / 2 },
+      flags: fleetStart(members),
     });
     const size = `${formatNumber(members)} members in ${groups} groups`;
     return startFigures(size, join);
@@ -174,7 +183,7 @@ function measureJavaStart(quick: boolean): Figures {
   const workload = (members: number, groups: number): Workload => ({
     mode: 'join',
     ...(quick ? { warmupRounds: 0, rounds: 1 } : { warmupRounds: 1, rounds: 5 }),
-    flags: { members, groups, ...JAVA_APPLICATION },
+    flags: javaStart(members, groups),
   });
   return withCoordinators(async (run) => {
     const groups = fleet / 100;
