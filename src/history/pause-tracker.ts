@@ -393,6 +393,7 @@ export class PauseTracker {
       if (followsLoad) addGap(account, 'unobserved');
       if (!counted.has(task)) account.tasks++;
       account.openTasks++;
+      account.progressDueAtMs ??= startMs + PROGRESS_INTERVAL_MS_MIN;
       const watch = new RestorationWatch(startMs, true);
       owner.tasks.set(task, {
         account,

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import {
@@ -63,6 +64,26 @@ describe('console timeline', () => {
     await link(row, 'Timeline').click();
     await see(page.getByLabel('Events'), text);
     expect(page.url()).to.match(/timeline\?rebalance=\d+$/);
+  });
+
+  it('shows the restoration after a start, and marks a restart of Headgate', async () => {
+    const group = await server.group('orders', { topology: COUNT_TOPOLOGY }).grow('<b>alpha');
+    await page.goto(server.url('/#/groups/orders/timeline'));
+    const pauses = page.getByLabel('Pauses');
+    await see(pauses, 'Headgate measured no change of owner or restoration that paused a task');
+    const [member = expect.fail()] = group.members;
+    const restoring = [{ subtopologyId: '1', partitions: [0, 1] }];
+    await sleep(1_000);
+    await group.report(member, restoring, 0n, 50_000n);
+    await see(pauses, 'Tasks 1_0, 1_1 paused for at least');
+    await see(pauses, 'Cause: The state had to be restored');
+    await server.stop();
+    await server.restart();
+    await page.reload();
+    await see(page.getByLabel('Events'), '<b>alpha joined the group');
+    await see(page.getByLabel('Events'), 'Headgate loaded the group after a restart or failover');
+    await see(pauses, 'Part of this period is unknown');
+    await expectAccessible(page, 'timeline-load');
   });
 
   it('explains an invalid period, and one without entries', async () => {

@@ -3,12 +3,14 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import type { UnwordedEntry } from '../../actors/ports.ts';
+import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { readAfterCursor } from '../../src/history/journal-cursor.ts';
+import type { Timeline } from '../../src/history/timeline/types.ts';
 import type { SequencedEntry } from '../../src/store/journal/journal-reader.ts';
 import { wordEntry } from '../../src/store/journal/packed-entries.ts';
 import type { LevelJournal } from '../../src/store/level/level-journal.ts';
-import { twoMembers } from '../history/recorded-group.ts';
+import { RecordedGroup, twoMembers } from '../history/recorded-group.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 import {
@@ -16,9 +18,11 @@ import {
   OPTIONAL_STANDBY_RELEASE,
   releasedBuild,
   skipWithoutRelease,
+  TIMELINE_RELEASE,
   UPDATES_RELEASE,
 } from '../support/released-build.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
+import { readReports } from '../support/warmup/refiner.ts';
 
 const CURRENT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -149,6 +153,51 @@ describe('the journal across an upgrade, a rollback and a second upgrade', funct
       expect(read).to.deep.equal(written);
       const former = await import(join(build, 'src/history/entry-text.js'));
       expect(read.flatMap(former.entryLines)).to.deep.equal(written.flatMap(entryLines));
+    });
+  });
+
+  it(`has the progress of adopted pauses, which ${TIMELINE_RELEASE} reads and draws`, async function () {
+    skipWithoutRelease(this, TIMELINE_RELEASE);
+    const build = join(await releasedBuild(TIMELINE_RELEASE), 'dist');
+    const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
+    group.followReports();
+    await group.join(1);
+    for (let load = 0; load < 2; load++) {
+      for (let second = 1; second <= 15; second++) {
+        await group.run(1);
+        await group.send(1, readReports(`0_1:${second}/50000`));
+      }
+      await group.reload(5);
+    }
+    await inTemporaryFolder(async (folder) => {
+      const written = await withJournal(CURRENT, folder, (journal) => {
+        for (const entry of group.written) journal.write(entry);
+        return readAll(journal);
+      });
+      expect(JSON.stringify(written)).to.include('"pauseContinued"').and.include('"followsLoad"');
+      const entries = await withJournal(build, folder, readAll);
+      expect(entries).to.deep.equal(written);
+      const former = await import(join(build, 'src/history/entry-text.js'));
+      expect(entries.flatMap(former.entryLines)).to.deep.equal(written.flatMap(entryLines));
+      const { timelineView } = await import(join(build, 'src/admin/api/views/timeline.js'));
+      const { PersistentMap } = await import(join(build, 'machines/lib/persistent-map.js'));
+      const [member] = group.live?.members.values() ?? [];
+      const members = PersistentMap.empty().set(member?.memberId, member);
+      const source = {
+        group: { ...group.live, members },
+        entries,
+        incompleteUntilMs: null,
+        unrecorded: [],
+        silentMs: new Map(),
+        nowMs: group.harness.clock.nowMs(),
+      };
+      const { rows } = runToCompletion<Timeline>(timelineView(source, { minutes: 15, page: 1 }));
+      expect(rows[1]?.parts.map(({ kind }) => kind)).to.deep.equal([
+        'pause',
+        'active',
+        'pause',
+        'active',
+      ]);
     });
   });
 

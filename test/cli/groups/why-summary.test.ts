@@ -52,6 +52,22 @@ describe('groups why without options', () => {
     ]);
   });
 
+  it('prints the pauses outside a rebalance, such as a restoration after a failover', async () => {
+    const pause = { taskMs: 90_000, restorationMs: 0, tasks: 3, openTasks: 0, gaps: [] };
+    const otherPauses = [
+      { endedAtMs: 60_000, pause },
+      { endedAtMs: null, pause: { ...pause, openTasks: 1 } },
+    ];
+    const { lines } = await why({
+      '/api/rebalances': { rebalances: [rebalance(1, 'a joined')], otherPauses },
+    });
+    expect(lines.slice(3, 6)).to.deep.equal([
+      'Latest pauses outside a rebalance:',
+      '  Until 1970-01-01 00:01:00: 3 tasks paused for 90 task-seconds',
+      '  Now: 3 tasks paused for at least 90 task-seconds; 1 task not yet seen running',
+    ]);
+  });
+
   it("prints the server's label of a pause", async () => {
     const rebalances = [rebalance(1, 'a joined', { pauseLabel: { figure: 'Still paused' } })];
     const { lines } = await why({ '/api/rebalances': { rebalances } });

@@ -134,7 +134,7 @@ function Events({ timeline: { marks, markCount } }: { readonly timeline: Timelin
         ))}
         {Object.entries(MARK_SYMBOLS).map(([kind, symbol]) => (
           <span key={kind}>
-            {symbol} {kind}
+            {symbol} {kind === 'load' ? 'restart or failover of Headgate' : kind}
           </span>
         ))}
       </div>
