@@ -39,7 +39,7 @@ export const OUTAGE_MS = 65_000;
 const DEADLINE_MS = 45_000;
 /** This outlasts `delivery.timeout.ms`, and `max.block.ms` twice. */
 const CLIENT_TIMEOUTS_MS = 135_000;
-const IN_MEMORY_STORES =
+export const IN_MEMORY_STORES =
   'org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$InMemoryDslStoreSuppliers';
 /** On a busy test machine, a transaction can exceed the default timeout without any fault. */
 export const EOS = { config: { ...EXACTLY_ONCE, ...LONG_TRANSACTIONS } };

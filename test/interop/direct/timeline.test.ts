@@ -13,18 +13,24 @@ import type { Period, Timeline } from '../../../src/history/timeline/types.ts';
 import { expectAccessible, findChromium } from '../../browser/browser.ts';
 import {
   type Coordinator,
-  type DirectApplication,
+  DirectApplication,
+  type Options,
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
+import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
+import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
+import { waitFor } from '../../support/wait-for.ts';
 import { DrainingProcess } from './draining-process.ts';
 import { Rollout } from './rollout.ts';
-import { defineScenarios, EOS, type Scenario } from './scenarios.ts';
+import { defineScenarios, EOS, IN_MEMORY_STORES, type Scenario } from './scenarios.ts';
 import { useCluster } from './use-cluster.ts';
 
 const TASKS = 6;
 const LONG_MS = 5_000;
+/** The tolerance for a pause whose start Headgate has not seen, or that outlasts Headgate. */
+const ADOPTED_MS = 15_000;
 /** A task has twice the default acceptable recovery lag, and restores it in 13 s. */
 const STATE = { count: TASKS * 20_000, keys: 6_000, keyPrefix: 'state', now: true };
 const OPTIONS = { tasks: TASKS, restoreRate: 1_500, outputByTask: true };
@@ -47,20 +53,26 @@ async function longGaps(
   partition: number,
   since: number,
   until: number,
+  longMs: number,
 ): Promise<Period[]> {
   const fields = { topic: app.output, since, until, isolation: 'read_committed' };
   const gaps = (await app.cluster.client.call('gaps', fields)) as { ms: number; from: number }[];
   const { ms, from } = gaps[partition] ?? expect.fail('No such partition');
-  if (ms <= LONG_MS) return [];
+  if (ms <= longMs) return [];
   return [
-    ...(await longGaps(app, partition, since, from)),
+    ...(await longGaps(app, partition, since, from, longMs)),
     { startMs: from, endMs: from + ms },
-    ...(await longGaps(app, partition, from + ms, until)),
+    ...(await longGaps(app, partition, from + ms, until, longMs)),
   ];
 }
 
 /** Expects the same long pauses in the timeline and in the output, and returns their causes. */
-async function compare(app: DirectApplication, { admin }: Coordinator, sinceMs: number) {
+async function compare(
+  app: DirectApplication,
+  { admin }: Coordinator,
+  sinceMs: number,
+  toleranceMs = LONG_MS,
+) {
   await app.progresses();
   const url = `http://${admin}/api/timeline?group=${app.id}&from=${sinceMs}`;
   const timeline = await waitForResponse<Timeline>('the end of all pauses', url, ({ rows }) =>
@@ -71,7 +83,7 @@ async function compare(app: DirectApplication, { admin }: Coordinator, sinceMs: 
   const causes: string[] = [];
   const unmatched: object[] = [];
   for (const [partition, { task, parts }] of timeline.rows.entries()) {
-    const gaps = await longGaps(app, partition, sinceMs, timeline.endMs);
+    const gaps = await longGaps(app, partition, sinceMs, timeline.endMs, toleranceMs);
     const pauses = parts.filter(({ kind }) => kind === 'pause');
     for (const gap of gaps) {
       const pause = pauses.find((each) => overlaps(each, gap));
@@ -82,14 +94,18 @@ async function compare(app: DirectApplication, { admin }: Coordinator, sinceMs: 
       console.log(
         `      ${app.id} ${task}: ${gap.endMs - gap.startMs} ms without output; the timeline's start differs by ${startMs} ms, and its end by ${endMs} ms`,
       );
-      if (Math.max(Math.abs(startMs), Math.abs(endMs)) > LONG_MS)
+      if (Math.max(Math.abs(startMs), Math.abs(endMs)) > toleranceMs)
         unmatched.push({ task, gap, pause });
       causes.push(pause?.reasons[0] ?? '');
     }
+    const shorter =
+      toleranceMs === LONG_MS
+        ? gaps
+        : await longGaps(app, partition, sinceMs, timeline.endMs, LONG_MS);
     unmatched.push(
       ...pauses.filter(
         (pause) =>
-          pause.endMs - pause.startMs > LONG_MS && !gaps.some((gap) => overlaps(gap, pause)),
+          pause.endMs - pause.startMs > LONG_MS && !shorter.some((gap) => overlaps(gap, pause)),
       ),
     );
   }
@@ -184,7 +200,161 @@ const CRASH: Scenario = {
   },
 };
 
+/** Stops both instances, and starts two with empty disks 10 s later. */
+function fullStop(id: string, what: string, options: Options): Scenario {
+  return {
+    id,
+    title: `shows a full stop onto empty disks, with ${what}`,
+    options: { ...OPTIONS, ...options },
+    async run(app, gateway) {
+      const members = 2 * Number(options['threads'] ?? 1);
+      await app.createTopics();
+      await Promise.all([app.start('a'), app.start('b')]);
+      const sinceMs = await fill(app, members);
+      await Promise.all([app.close('a'), app.close('b')]);
+      await sleep(2 * LONG_MS);
+      await Promise.all([app.start('c'), app.start('d')]);
+      expect(await compare(app, gateway, sinceMs, ADOPTED_MS)).to.have.length(TASKS);
+      const starts = (await why(app, gateway)).matchAll(/([\d.]+) task-s +\S+-[cd]-t\d joined/g);
+      const listedSeconds = [...starts].reduce((sum, [, seconds]) => sum + Number(seconds), 0);
+      // No task is restored in less than 13 s.
+      for (const seconds of [listedSeconds, await pausedSeconds(app, gateway.admin)])
+        expect(seconds).to.be.above(TASKS * 10);
+    },
+  };
+}
+
+/** Stops `b` without a drain, and interrupts Headgate while `a` restores the tasks of `b`. */
+async function interruptRestoration(
+  app: DirectApplication,
+  coordinator: Coordinator,
+  interrupt: () => Promise<unknown>,
+): Promise<void> {
+  await app.createTopics();
+  await Promise.all([app.start('a'), app.start('b')]);
+  const sinceMs = await fill(app, 2);
+  const lost = await app.partitionsOf('b');
+  await app.close('b');
+  await sleep(4 * LONG_MS);
+  const interruptedAtMs = Date.now();
+  await interrupt();
+  expect(await compare(app, coordinator, sinceMs, ADOPTED_MS)).to.have.length(lost.length);
+  const url = `http://${coordinator.admin}/api/timeline?group=${app.id}&from=${interruptedAtMs}`;
+  const { marks, endMs } = await waitForResponse<Timeline>('the timeline', url, () => true);
+  const loads = marks.filter(({ kind }) => kind === 'load');
+  expect(loads).to.have.length(1);
+  // The new counter has only the time since the load.
+  const mostSeconds = (lost.length * (endMs - (loads[0]?.atMs ?? 0))) / 1_000;
+  expect(await pausedSeconds(app, coordinator.admin))
+    .to.be.above(0)
+    .and.at.most(mostSeconds);
+  expect(await why(app, coordinator)).to.match(/outside a rebalance:\n.* paused for at least/);
+}
+
+async function why({ id }: DirectApplication, { admin }: Coordinator): Promise<string> {
+  const command = new HeadgateProcess(['groups', 'why', id, '--admin', admin]);
+  expect(await command.exited, command.err.join('\n')).to.equal(0);
+  console.log(command.out.map((line) => `      ${id}: ${line}`).join('\n'));
+  return command.out.join('\n');
+}
+
+/** Waits until the group's counter is above zero, and returns it. */
+function pausedSeconds({ id }: DirectApplication, admin: string): Promise<number> {
+  const series = new RegExp(`^headgate_group_paused_task_seconds_total{group="${id}"} (.+)$`, 'm');
+  const poll = async () =>
+    Number(series.exec(await (await fetch(`http://${admin}/metrics`)).text())?.[1]) || undefined;
+  return waitFor(`the paused task-seconds of ${id}`, poll, {
+    timeoutMs: 60_000,
+    pause: () => sleep(1_000),
+  });
+}
+
+/** The first of three tasks needs 50 s for its state, so that none is restored while Headgate is down. */
+const SLOW_RESTORATION = { ...OPTIONS, restoreRate: 400 };
+
+const RESTART: Scenario = {
+  id: 'restart',
+  title: 'shows a restoration during which Headgate is killed and restarted',
+  options: SLOW_RESTORATION,
+  run: (app, gateway) =>
+    interruptRestoration(app, gateway, async () => {
+      await gateway.kill();
+      await sleep(LONG_MS);
+      await gateway.start();
+    }),
+};
+
+const FAILOVER: Scenario = {
+  id: 'failover',
+  title: 'shows a restoration during which the coordinating instance is killed',
+  options: SLOW_RESTORATION,
+  async run({ id, cluster }, unused) {
+    await unused.kill();
+    const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
+    const instances = await InstanceSet.create({ flags, hasBalancer: false });
+    try {
+      await instances.start(...INSTANCE_HOSTS.slice(0, 2));
+      const { owner } = await instances.locate(id);
+      const survivor = instances.hosts.find((host) => host !== owner) ?? '';
+      const coordinator = {
+        bootstrap: instances.bootstrap,
+        admin: instances.adminAddress(survivor),
+      };
+      const app = new DirectApplication(id, cluster, coordinator, SLOW_RESTORATION);
+      await interruptRestoration(app, coordinator, () => instances.stop(owner, 'SIGKILL')).finally(
+        () => app.stop(),
+      );
+      expect(app.events('uncaught')).to.deep.equal([]);
+    } finally {
+      await instances.destroy();
+    }
+  },
+};
+
+const QUIET: Scenario = {
+  id: 'quiet',
+  title: 'shows no pause for idle tasks, a backlog, a warm-up or a reload, with windows',
+  options: { tasks: TASKS, shape: 'windowed', restoreRate: OPTIONS.restoreRate },
+  async run(app, gateway) {
+    await app.createTopics();
+    await app.start('a');
+    await app.settled(1);
+    const sinceMs = Date.now();
+    await app.cluster.client.call('produce', { topic: app.input, ...STATE });
+    await app.digest(STATE.count);
+    await app.start('b');
+    await sleep(2 * LONG_MS);
+    await gateway.kill();
+    await gateway.start();
+    await app.settled(2);
+    await app.update('a', { slowMs: 20 });
+    await app.cluster.client.call('produce', { topic: app.input, ...STATE, count: 2_000 });
+    await sleep(6 * LONG_MS);
+    const url = `http://${gateway.admin}/api/timeline?group=${app.id}&from=${sinceMs}`;
+    const { rows } = await waitForResponse<Timeline>('the timeline', url, () => true);
+    const parts = rows.flatMap((row) => row.parts);
+    expect(parts.map(({ kind }) => kind)).to.include('warmup');
+    expect(
+      parts.filter(({ kind, startMs, endMs }) => kind === 'pause' && endMs - startMs > LONG_MS),
+    ).to.deep.equal([]);
+  },
+};
+
 extendedSuite('the timeline of a real application', () => {
   const cluster = useCluster('4.4.0', '4.4.0');
-  defineScenarios([ROLLOUT, DRAIN_TIMEOUT, CRASH], () => cluster());
+  describe('whose tasks change owners', () => {
+    defineScenarios([ROLLOUT, DRAIN_TIMEOUT, CRASH], () => cluster());
+  });
+  describe('that stops, or outlasts Headgate', () => {
+    const inMemory = {
+      config: { ...EOS.config, 'dsl.store.suppliers.class': IN_MEMORY_STORES },
+      threads: 2,
+      restoreRate: 750,
+    };
+    const stops = [
+      fullStop('stop', 'default settings', {}),
+      fullStop('stop-eos', 'exactly-once, in-memory stores and two threads', inMemory),
+    ];
+    defineScenarios([...stops, RESTART, FAILOVER, QUIET], () => cluster());
+  });
 });
