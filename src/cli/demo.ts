@@ -3,20 +3,22 @@ import { AdminClient } from '../client/admin.ts';
 import { ClientConnection } from '../client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../client/member.ts';
 import { resolveConfig } from '../config/resolve.ts';
+import { systemClock } from '../lib/clock.ts';
 import { formatHostPort, type HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
+import { COMPARISON_GROUP, COMPARISON_MS, compareStops } from './demo/compared-stops.ts';
 import { describeTopology } from './demo/descriptions.ts';
 import { heartbeatOrRejoin } from './demo/heartbeat-or-rejoin.ts';
 import { ReplayClock } from './demo/replay-clock.ts';
-import { SANDBOX_APPLICATION, SANDBOX_BOUNDS, Sandbox } from './demo/sandbox.ts';
+import { SANDBOX_BOUNDS, Sandbox } from './demo/sandbox.ts';
 import { SANDBOX_GROUP } from './demo/sandbox-api.ts';
+import { TICK_MS } from './demo/simulated-instance.ts';
 import { type Application, SimulatedRecords } from './demo/simulated-records.ts';
 import {
   STATEFUL_APPLICATION,
   STATEFUL_GROUP,
   STATEFUL_GROUP_BOUNDS,
   StatefulGroup,
-  TICK_MS,
 } from './demo/stateful-group.ts';
 import { fetchRebalances, formatRebalances } from './groups/why-summary.ts';
 import { formatTable } from './output/table.ts';
@@ -69,7 +71,8 @@ type Connect = (clientId: string) => Promise<ClientConnection>;
 
 type Simulation = {
   readonly stateful: StatefulGroup;
-  readonly sandbox: Sandbox;
+  readonly sandboxes: readonly Sandbox[];
+  readonly stops: ReturnType<typeof compareStops>;
   readonly records: SimulatedRecords;
 };
 
@@ -78,7 +81,8 @@ export type DemoFlags = { readonly keep?: true };
 /**
  * Runs `headgate demo`: starts a coordinator, lets three scripted members join and one leave, and
  * prints the rebalances. With `keep`, that group stays running until the process is stopped, beside a
- * stateful group that keeps changing and a sandbox group that the user changes.
+ * group that compares a plain stop with a drain, a stateful group that keeps changing, and a sandbox
+ * group that the user changes.
  *
  * @throws {ClientError} If a member receives a fatal error.
  */
@@ -86,10 +90,13 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   if (keep) io.tolerateLostOutput?.();
   const { config } = resolveConfig({ flags: SETTINGS });
   const { log, flush } = io.createLogger(config.log, io);
-  const records = new SimulatedRecords([APPLICATION, STATEFUL_APPLICATION, SANDBOX_APPLICATION]);
+  const sandbox = new Sandbox(SANDBOX_GROUP, 'readings');
+  const comparison = new Sandbox(COMPARISON_GROUP, 'stock-levels');
+  const sandboxes = [sandbox, comparison];
+  const inputs = sandboxes.map(({ input }) => input);
+  const records = new SimulatedRecords([APPLICATION, STATEFUL_APPLICATION, ...inputs]);
   const clock = new ReplayClock(PAST_MINUTES * 60_000);
   const lagSimulation = keep && { source: records, clock };
-  const sandbox = new Sandbox();
   // The routes depend on the admin server's code, which most commands do not load.
   const extraRoutes = keep && (await import('./demo/sandbox-routes.ts')).sandboxRoutes(sandbox);
   const coordinator = await io.startCoordinator(config, { log, lagSimulation, extraRoutes });
@@ -121,12 +128,14 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
         StatefulGroup.start(connection, admin, { address, adminAddress }),
       );
       clients.push(stateful);
-      await withAdmin(address, (admin) => sandbox.open(address, admin));
+      for (const group of sandboxes)
+        await withAdmin(address, (admin) => group.open(address, admin));
+      const stops = compareStops(comparison, adminAddress);
       clock.replay((skippedMs) => records.replayUntil(skippedMs / TICK_MS));
       io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask, program));
-      await keepAlive(scenario.members, { stateful, sandbox, records }, signal, io);
+      await keepAlive(scenario.members, { stateful, sandboxes, stops, records }, signal, io);
     } finally {
-      await sandbox.close();
+      for (const group of sandboxes) await group.close();
       for (const client of clients) client.close();
     }
   } finally {
@@ -167,7 +176,7 @@ async function runScenario(
 /** Runs the groups until the signal aborts. */
 async function keepAlive(
   members: readonly ScriptedMember[],
-  { stateful, sandbox, records }: Simulation,
+  { stateful, sandboxes, stops, records }: Simulation,
   signal: AbortSignal,
   io: CommandIo,
 ): Promise<void> {
@@ -176,14 +185,14 @@ async function keepAlive(
       await heartbeatOrRejoin(member);
       if (member.assigned !== member.owned) member.applyAssignment();
     }
-    const step = await stateful.tick();
-    await sandbox.tick();
+    const steps = [await stateful.tick(), (await stops.next()).value];
+    for (const group of sandboxes) await group.tick();
     records.tick({
-      [GROUP]: members,
-      [STATEFUL_GROUP]: stateful.members,
-      [SANDBOX_GROUP]: sandbox.members,
+      [GROUP]: members.flatMap(activeTaskIds),
+      [STATEFUL_GROUP]: stateful.runningTasks,
+      ...Object.fromEntries(sandboxes.map(({ groupId, runningTasks }) => [groupId, runningTasks])),
     });
-    if (step !== undefined) io.out(`${step}\n`);
+    for (const step of steps) if (step !== undefined) io.out(`${step}\n`);
     await pause(TICK_MS, signal, io);
   }
 }
@@ -195,12 +204,16 @@ function formatSuggestions(
   program: string,
 ): string {
   const admin = `--admin ${formatHostPort(adminAddress)}`;
+  const bootstrap = `--bootstrap ${formatHostPort(address)}`;
   const consoleUrl = `http://${formatHostPort(adminAddress)}/console/`;
   const view = (name: string) => `${consoleUrl}#/groups/${STATEFUL_GROUP}/${name}`;
   const lines = [
     '',
-    'The group keeps running until you press Ctrl-C. Try these in another terminal:',
-    `  ${program} groups members ${GROUP} --bootstrap ${formatHostPort(address)} ${admin}`,
+    `See what a drain saves. In the next 25 s, "${COMPARISON_GROUP}" stops one process, and then drains and stops another:`,
+    `  ${consoleUrl}#/groups/${COMPARISON_GROUP}/timeline?to=${systemClock.nowMs() + COMPARISON_MS}`,
+    '',
+    'The groups keep running until you press Ctrl-C. Try these in another terminal:',
+    `  ${program} groups members ${GROUP} ${bootstrap} ${admin}`,
     `  ${program} groups why ${GROUP} --task ${task} ${admin}`,
     `  ${program} assign --group ${GROUP} --add-member ${admin}`,
     `  ${program} groups lag ${GROUP} ${admin}`,
@@ -213,11 +226,12 @@ function formatSuggestions(
     `  Overview, for the progress of a drain:  ${view('overview')}`,
     `  Tasks, for why a task moved:            ${view('tasks')}`,
     `  Lag, for the effect of a crash:         ${view('lag')}`,
-    `  Topology, for the processors:           ${view('topology')}`,
     `  State machines, to replay a rebalance:  ${view('machines')}`,
     '',
     'In the sandbox, you start, stop, kill, freeze and drain processes, and the state machines follow:',
     `  ${consoleUrl}#/sandbox`,
+    'The sandbox has no standbys. To see what they change, run:',
+    `  ${program} groups config ${SANDBOX_GROUP} --set streams.num.standby.replicas=1 ${bootstrap}`,
     '',
   ];
   return lines.map((line) => `${line}\n`).join('');

@@ -1,8 +1,21 @@
+import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
 import type { Locator, Page } from 'playwright-core';
 import type { SandboxResponse } from '../../src/cli/demo/sandbox-api.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
+import type { Timeline } from '../../src/history/timeline/types.ts';
+import { FakeIo } from '../support/fake-io.ts';
 import { withDemo } from '../support/running-demo.ts';
-import { expectAccessibleAtBothWidths, expectCount, link, rows, see, withPage } from './browser.ts';
+import { waitFor } from '../support/wait-for.ts';
+import {
+  expectAccessible,
+  expectAccessibleAtBothWidths,
+  expectCount,
+  link,
+  rows,
+  see,
+  withPage,
+} from './browser.ts';
 import { withServer } from './console-server.ts';
 
 describe('the sandbox in the console', () => {
@@ -40,13 +53,89 @@ describe('the sandbox in the console', () => {
       expect(outside).to.deep.equal([]);
     }
 
-    it('links to the timeline of its group', async () => {
-      await page.goto(demo.sandboxUrl());
-      await link(page, 'Timeline').click();
+    async function get<T>(path: string): Promise<T> {
+      return (await (await fetch(new URL(`/api/${path}`, demo.sandboxUrl()))).json()) as T;
+    }
+
+    /** Gives each task of the sandbox a standby, and waits until all have caught up. */
+    async function addStandbys(): Promise<void> {
+      const setting = ['sandbox', '--set', 'streams.num.standby.replicas=1', demo.bootstrap()];
+      expect(await new FakeIo().run('groups', 'config', ...setting)).to.equal(0);
+      const port = Number(demo.bootstrap().split(':').at(-1));
+      const connection = await ClientConnection.open(
+        { host: '127.0.0.1', port },
+        { clientId: 'test' },
+      );
+      const haveCaughtUp = async (): Promise<boolean> => {
+        const { groups } = await connection.request('StreamsGroupDescribe', {
+          groupIds: ['sandbox'],
+        });
+        return (groups[0]?.members ?? []).every(
+          ({ taskOffsets, taskEndOffsets }) =>
+            taskOffsets.length > 0 && isDeepStrictEqual(taskOffsets, taskEndOffsets),
+        );
+      };
+      await waitFor('the standbys', haveCaughtUp, { timeoutMs: 90_000 }).finally(() =>
+        connection.close(),
+      );
+    }
+
+    /** Checks the open timeline of a group that stopped one process, and drained and stopped another. */
+    async function expectBothStops(groupId: string): Promise<void> {
       await page
         .getByRole('button', { name: /^0_0: Active on/ })
         .first()
         .waitFor();
+      await expectCount(events().getByRole('listitem').filter({ hasText: 'left the group' }), 2);
+      await expectCount(page.getByRole('button', { name: /: Paused for / }), 5);
+      const { rows, marks } = await get<Timeline>(`timeline?group=${groupId}`);
+      const steps = marks.filter(({ kind }) => kind === 'removal' || kind === 'drain');
+      expect(steps.map(({ kind }) => kind)).to.deep.equal(['removal', 'drain', 'removal']);
+      const pauses = rows.flatMap(({ parts }) => parts).filter(({ kind }) => kind === 'pause');
+      const [plainMs = [], drainedMs = []] = [false, true].map((isDrained) =>
+        pauses
+          .filter(({ startMs }) => startMs >= (steps[1]?.atMs ?? 0) === isDrained)
+          .map(({ startMs, endMs }) => endMs - startMs),
+      );
+      expect([plainMs.length, drainedMs.length]).to.deep.equal([2, 3]);
+      expect(Math.min(...plainMs)).to.be.above(5_000);
+      expect(Math.max(...drainedMs)).to.be.below(1_000);
+      await expectAccessible(page, `${groupId}-timeline`);
+    }
+
+    it("repeats the plain stop and the drain that the demo's first link shows", async () => {
+      page.setDefaultTimeout(90_000);
+      await page.goto(demo.sandboxUrl());
+      await see(page, 'The processes and their restoration (6 s for a task) are simulated.');
+      await expectCount(chips(processes(), 'active'), 6);
+      await expectCount(chips(processes(), 'paused'), 0);
+      await expectAccessible(page, 'sandbox-start');
+
+      await press('Stop sandbox-3');
+      await see(page, 'each task pauses until its state has been restored');
+      // The tasks have new owners, which are still restoring them.
+      await expectCount(chips(processes(), 'active.paused'), 2);
+      await see(handover(), 'has the task. It is still restoring the state.');
+      await expectAccessible(page, 'sandbox-restoring');
+      await page.getByText('Paused:').waitFor({ state: 'detached' });
+
+      await press('Drain sandbox-2');
+      await see(row('sandbox-2'), 'Safe to stop');
+      await press('Stop sandbox-2');
+      await see(page, 'It had no active task, so its stop pauses nothing.');
+      await link(page, 'Timeline').click();
+      await expectBothStops('sandbox');
+
+      await waitFor(
+        'the scripted stops',
+        async () => demo.io().output.includes('shows both stops'),
+        {
+          timeoutMs: 90_000,
+        },
+      );
+      await page.goto(/http:\S+/.exec(demo.io().output)?.[0] ?? '');
+      await page.getByRole('heading', { name: 'inventory' }).waitFor();
+      await expectBothStops('inventory');
     });
 
     it('keeps the steps of a crash when a planned move follows, and links to the full chart', async () => {
@@ -78,6 +167,7 @@ describe('the sandbox in the console', () => {
     it('kills, starts, freezes, resumes, drains and stops processes, and explains what follows', async () => {
       // The steps wait for real timeouts and warm-ups.
       page.setDefaultTimeout(90_000);
+      await addStandbys();
       await page.goto(new URL('.', demo.sandboxUrl()).href);
       await link(page, 'Open the sandbox').click();
       await chips(processes(), 'active').nth(5).waitFor();

@@ -67,7 +67,7 @@ describe('headgate demo', () => {
         outputs.push(shell.output);
       }
       const [members, why, assign] = outputs;
-      expect(outputs.length).to.equal(4);
+      expect(outputs.length).to.equal(5);
       expect(members).to.match(/^beta .*\n(.*\n)*gamma /m);
       expect(why).to.match(/Task 0_\d moved from (alpha|beta) to gamma because gamma joined/);
       expect(assign).to.match(/0_\d +active +(beta|gamma) +member-new /);

@@ -21,8 +21,7 @@ describe("the demo's sandbox", function () {
   const url = (path: string) => new URL(`/api/${path}`, demo.sandboxUrl());
   const get = async <T>(name: string) =>
     (await (await fetch(url(`${name}?group=sandbox`))).json()) as T;
-
-  const bootstrap = () => /--bootstrap \S+/.exec(demo.io().output)?.[0].replace(' ', '=') ?? '';
+  const { bootstrap } = demo;
 
   async function post(action: string, body: object = {}, type = 'application/json') {
     const init = { method: 'POST', headers: { 'content-type': type }, body: JSON.stringify(body) };

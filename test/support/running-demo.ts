@@ -9,6 +9,8 @@ import { waitFor } from './wait-for.ts';
 export function withDemo(onOutput?: (text: string) => void): {
   readonly sandboxUrl: () => string;
   readonly io: () => FakeIo;
+  /** The option that connects a command to the demo. */
+  readonly bootstrap: () => string;
 } {
   let io: FakeIo;
   let running: Promise<number>;
@@ -37,5 +39,6 @@ export function withDemo(onOutput?: (text: string) => void): {
     expect([await running, io.errors]).to.deep.equal([0, '']);
   });
 
-  return { sandboxUrl: () => url, io: () => io };
+  const bootstrap = (): string => /--bootstrap \S+/.exec(io.output)?.[0].replace(' ', '=') ?? '';
+  return { sandboxUrl: () => url, io: () => io, bootstrap };
 }

@@ -11,7 +11,7 @@ import {
 
 const STEPS_MAX = 50;
 
-type Trail = Omit<SandboxTask, 'task' | 'isPaused'>;
+type Trail = Omit<SandboxTask, 'task' | 'isPaused' | 'isRestoring'>;
 type Observation = Omit<Partial<Handover>, 'state'> & Pick<Trail, 'state'>;
 
 /**

@@ -13,14 +13,19 @@ const REJOIN_ERRORS: ReadonlySet<string> = new Set([
   'GROUP_ID_NOT_FOUND',
 ]);
 
-/** Sends one heartbeat. Rejoins if the member was removed, for example while the machine slept. */
+/**
+ * Sends one heartbeat and returns its response. Rejoins if the member was removed, for example while
+ * the machine slept.
+ */
 export async function heartbeatOrRejoin(
   member: ScriptedMember,
   report?: OffsetReport,
-): Promise<void> {
-  let response = await repeatIfAsked(() => member.heartbeat(report));
-  if (REJOIN_ERRORS.has(errorName(response.errorCode))) response = await member.join();
-  expectAccepted(response, `send a heartbeat for ${member.memberId}`);
+): Promise<HeartbeatResponse> {
+  const response = await repeatIfAsked(() => member.heartbeat(report));
+  const mustRejoin = REJOIN_ERRORS.has(errorName(response.errorCode));
+  const last = mustRejoin ? await member.join() : response;
+  expectAccepted(last, `send a heartbeat for ${member.memberId}`);
+  return response;
 }
 
 /** The coordinator asks a known Java member to repeat its first request on a new connection. */

@@ -1,6 +1,8 @@
 /** What the demo's sandbox and the console share. The console bundles this file, so it has no imports. */
 
 export const SANDBOX_GROUP = 'sandbox';
+/** How long a simulated process takes to restore a task of which it has no copy. */
+export const RESTORATION_MS = 6_000;
 
 export type ProcessStatus = 'running' | 'frozen' | 'stopped' | 'killed';
 
@@ -40,8 +42,10 @@ export type SandboxMember = {
 
 export type SandboxTask = {
   readonly task: string;
-  /** Whether no running process has the task as an active task. */
+  /** Whether no process runs the task. */
   readonly isPaused: boolean;
+  /** Whether the task is paused because a running process restores it. */
+  readonly isRestoring: boolean;
   /** The task's state in the handover machine, and what it means. */
   readonly state: string;
   readonly text: string;

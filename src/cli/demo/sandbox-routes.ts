@@ -4,6 +4,7 @@ import { type Chart, charts } from '../../../machines/charts/index.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { disconnectTimeoutOf } from '../../../machines/model/timing.ts';
 import type { AdminDependencies } from '../../admin/dependencies.ts';
+import { HttpError } from '../../admin/http-error.ts';
 import { STRING } from '../../admin/json-schema.ts';
 import { json, type Route } from '../../admin/route.ts';
 import { THIS_INSTANCE } from '../../admin/scope.ts';
@@ -66,9 +67,17 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
       observe(dependencies);
       const atMs = clock.nowMs();
       let { process } = body as { process: string };
+      const before = sandbox.processes.find(({ name }) => name === process);
+      const held = (before && sandboxMember(before, dependencies))?.tasks ?? [];
+      const hasActiveTasks = held.some(({ role }) => role === 'active');
       if (action === 'start') process = await sandbox.start();
-      else await sandbox.act(action, process, drains);
-      const [verb, explanation] = explanations(settings.group(SANDBOX_GROUP))[action];
+      else {
+        const processId = await sandbox.act(action, process);
+        if (action === 'drain') await startDrain(processId, drains);
+      }
+      const [verb, explanation] = explanations(settings.group(SANDBOX_GROUP), hasActiveTasks)[
+        action
+      ];
       lastAction = { atMs, process, title: `You ${verb} ${process}`, explanation };
       return json(lastAction);
     },
@@ -102,6 +111,13 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
   ];
 }
 
+/** @throws {HttpError} 409 if the coordinator refuses the drain. */
+async function startDrain(processId: string, drains: AdminDependencies['drains']): Promise<void> {
+  const selectors = [{ kind: 'processId', value: processId }] as const;
+  const outcome = await drains.start({ groupId: SANDBOX_GROUP, selectors });
+  if (outcome.kind === 'refused') throw new HttpError(409, outcome.message);
+}
+
 function outline(name: Chart['name']): SandboxChart {
   const model = readChartModel(charts.find((chart) => chart.name === name) as Chart);
   const states = model.states
@@ -121,21 +137,30 @@ function outline(name: Chart['name']): SandboxChart {
   return { title: model.title, states, arrows };
 }
 
-/** The timeouts come from the group's settings, which the user can change. */
+/**
+ * The timeouts come from the group's settings, which the user can change.
+ *
+ * @param hasActiveTasks Whether the process had an active task before the action.
+ */
 function explanations(
   settings: GroupSettings,
+  hasActiveTasks: boolean,
 ): Readonly<Record<Action, readonly [verb: string, explanation: string]>> {
   const session = `${settings.sessionTimeoutMs / 1_000} s`;
+  const hasStandbys = settings.numStandbyReplicas > 0;
   const removal =
-    settings.disconnectTimeoutMs < 0
+    settings.disconnectTimeoutMs < 0 || !hasStandbys
       ? `The coordinator removes it when its session expires after ${session}.`
       : `The coordinator gives it ${disconnectTimeoutOf(settings) / 1_000} s to reconnect and then removes it. If it was frozen, or no standby can take over its tasks, the coordinator waits for the session timeout of ${session} instead.`;
   const takeover =
     settings.takeoverTimeoutMs > 0
       ? ` If other processes can take over, a silence of ${settings.takeoverTimeoutMs / 1_000} s is enough.`
       : '';
-  const rebalance =
-    'The removal starts a rebalance, in which the remaining members take over its tasks.';
+  const rebalance = `The remaining members then take over its tasks. ${
+    hasStandbys
+      ? 'A task with a caught-up standby runs at once.'
+      : 'The group has no standbys, so each task pauses until its state has been restored.'
+  }`;
   return {
     start: [
       'started',
@@ -143,7 +168,9 @@ function explanations(
     ],
     stop: [
       'stopped',
-      `It tells the coordinator that it leaves, so its member is removed at once. ${rebalance}`,
+      hasActiveTasks
+        ? `It tells the coordinator that it leaves, so its member is removed at once. ${rebalance} To compare, drain a process before you stop it.`
+        : 'It tells the coordinator that it leaves, so its member is removed at once. It had no active task, so its stop pauses nothing. The timeline shows what each stop cost.',
     ],
     kill: [
       'killed',

@@ -1,66 +1,100 @@
 import { randomUUID } from 'node:crypto';
-import { taskKey } from '../../../machines/model/task-list.ts';
+import type { Task, TaskProgress } from '../../client/client-api.js';
 import type { ClientConnection } from '../../client/connection.ts';
-import {
-  expectAccepted,
-  type MemberOptions,
-  type MemberTasks,
-  type OffsetReport,
-  ScriptedMember,
-} from '../../client/member.ts';
+import { expectAccepted, type MemberOptions, ScriptedMember } from '../../client/member.ts';
+import { type Claims, fromWireAssignment } from '../../client/membership/claims.ts';
+import { MemberTopology } from '../../client/membership/member-topology.ts';
+import { OffsetReporter } from '../../client/membership/offset-reporter.ts';
+import { fromTaskIds } from '../../client/tasks.ts';
+import { ERROR_CODES } from '../../wire/errors.ts';
 import { heartbeatOrRejoin, repeatIfAsked } from './heartbeat-or-rejoin.ts';
+import { RESTORATION_MS } from './sandbox-api.ts';
 
-const DEFAULT_SIZE = { threads: 2, changelogRecords: 1_200_000n };
+export const TICK_MS = 500;
 const RESTORED_PER_TICK = 100_000n;
-/** How long a thread takes to apply an assignment, so that revocations are visible. */
-const APPLY_TICKS = 3;
+const CHANGELOG_RECORDS = RESTORED_PER_TICK * BigInt(RESTORATION_MS / TICK_MS);
+/** How long a thread keeps running the active tasks that it must revoke, so that revocations are visible. */
+const REVOCATION_TICKS = 3;
+/** How long the state of a closed task stays on disk, like a short `state.cleanup.delay.ms`. */
+const CLEANUP_TICKS = 10;
 const REBALANCE_TIMEOUT_MS = 60_000;
 
-type Application = Required<Pick<MemberOptions, 'groupId' | 'topology'>>;
-type Thread = { readonly member: ScriptedMember; applyingTicks: number };
+/** What the instances of one application share. */
+export type SimulatedApplication = Required<Pick<MemberOptions, 'groupId' | 'topology'>> & {
+  readonly threads: number;
+  /** The stateful tasks that have had an owner. The first owner of a task has nothing to restore. */
+  readonly startedTasks: Set<string>;
+};
 
-/** An application instance that processes no records, but reports state as if it restored some. */
+type Thread = {
+  readonly member: ScriptedMember;
+  readonly reporter: OffsetReporter;
+  revokingTicks: number;
+};
+
+type Store = { readonly task: Task; offset: bigint; closedTicks: number };
+
+/**
+ * An application instance that processes no records, but restores and reports state as Kafka Streams
+ * does. An active task runs at once if the instance has a caught-up copy of its state. Otherwise it
+ * pauses until the rest of its changelog has been restored.
+ */
 export class SimulatedInstance {
   readonly name: string;
   readonly processId: string = randomUUID();
   readonly #threads: readonly Thread[];
-  readonly #statefulIds: ReadonlySet<string | undefined>;
-  readonly #changelogRecords: bigint;
-  /** The changelog position of each stateful task that the instance holds. */
-  #positions: ReadonlyMap<string, bigint> = new Map();
+  readonly #topology: MemberTopology;
+  readonly #startedTasks: Set<string>;
+  /** The state on the instance's disk, by task id. */
+  readonly #stores = new Map<string, Store>();
+  #ticks = 0;
 
-  constructor(
-    connection: ClientConnection,
-    name: string,
-    application: Application,
-    { threads, changelogRecords }: typeof DEFAULT_SIZE = DEFAULT_SIZE,
-  ) {
+  constructor(connection: ClientConnection, name: string, application: SimulatedApplication) {
+    const { groupId, topology, threads, startedTasks } = application;
     this.name = name;
-    this.#changelogRecords = changelogRecords;
-    const options = {
-      ...application,
-      processId: this.processId,
-      rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
-    };
-    this.#threads = Array.from({ length: threads }, (_, index) => ({
-      member: new ScriptedMember(connection, { ...options, memberId: `${name}-t${index + 1}` }),
-      applyingTicks: 0,
-    }));
-    this.#statefulIds = new Set(
-      application.topology.subtopologies
-        ?.filter(({ stateChangelogTopics = [] }) => stateChangelogTopics.length > 0)
-        .map(({ subtopologyId }) => subtopologyId),
+    this.#startedTasks = startedTasks;
+    this.#topology = new MemberTopology(
+      0,
+      (topology.subtopologies ?? []).map(({ subtopologyId = '', stateChangelogTopics = [] }) => ({
+        subtopologyId,
+        sourceTopics: [],
+        changelogTopics: stateChangelogTopics.map(({ name = '' }) => ({ name })),
+      })),
     );
+    this.#threads = Array.from({ length: threads }, (_, index) => {
+      const member = new ScriptedMember(connection, {
+        groupId,
+        topology,
+        memberId: `${name}-t${index + 1}`,
+        processId: this.processId,
+        rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS,
+      });
+      const state = { offsets: () => this.#progress(member) };
+      const reporter = new OffsetReporter(state, this.#topology, () => {});
+      return { member, reporter, revokingTicks: 0 };
+    });
   }
 
   get members(): readonly ScriptedMember[] {
     return this.#threads.map(({ member }) => member);
   }
 
-  /** Whether a thread is applying an assignment or warming up a task. */
+  get activeTasks(): readonly string[] {
+    return this.members.flatMap(({ owned }) => fromTaskIds(owned.activeTasks)).map(({ id }) => id);
+  }
+
+  /** The active tasks that are not restoring. */
+  get runningTasks(): readonly string[] {
+    return this.activeTasks.filter((id) => !this.#isBehind(id));
+  }
+
+  /** Whether a thread is revoking, restoring or warming up a task. */
   get isBusy(): boolean {
-    return this.#threads.some(
-      ({ member }) => member.assigned !== member.owned || member.owned.warmupTasks.length > 0,
+    return this.members.some(
+      (member) =>
+        member.assigned !== member.owned ||
+        member.owned.warmupTasks.length > 0 ||
+        this.#isRestoring(member),
     );
   }
 
@@ -77,47 +111,83 @@ export class SimulatedInstance {
     for (const { member } of this.#threads) await member.leave();
   }
 
-  /** Restores some records, and sends one heartbeat from each thread. */
+  /** Restores some records, and lets each thread send a heartbeat. Call this every {@link TICK_MS}. */
   async tick(): Promise<void> {
-    const positions = new Map<string, bigint>();
+    this.#ticks++;
+    for (const [id, store] of this.#stores)
+      if (++store.closedTicks > CLEANUP_TICKS) this.#stores.delete(id);
+    for (const { member } of this.#threads) this.#restore(member);
     for (const thread of this.#threads) {
       const { member } = thread;
-      thread.applyingTicks = member.assigned === member.owned ? 0 : thread.applyingTicks + 1;
-      if (thread.applyingTicks >= APPLY_TICKS) member.applyAssignment();
-      await heartbeatOrRejoin(member, this.#restore(member.owned, positions));
+      await this.#heartbeat(thread);
+      thread.revokingTicks = mustRevoke(member) ? thread.revokingTicks + 1 : 0;
+      const isWaiting = thread.revokingTicks > 0 && thread.revokingTicks <= REVOCATION_TICKS;
+      if (member.assigned === member.owned || isWaiting) continue;
+      member.applyAssignment();
+      this.#open(member);
+      // Kafka Streams acknowledges an assignment without waiting for the heartbeat interval.
+      await this.#heartbeat(thread);
     }
-    this.#positions = positions;
   }
 
-  /**
-   * Advances each standby and warm-up task, records the new `positions` and returns the offsets to
-   * report. As in Kafka Streams, the report omits active tasks that are running.
-   */
-  #restore(
-    { activeTasks, standbyTasks, warmupTasks }: MemberTasks,
-    positions: Map<string, bigint>,
-  ): OffsetReport {
-    for (const { subtopologyId, partition } of this.#stateful(activeTasks))
-      positions.set(taskKey(subtopologyId, partition), this.#changelogRecords);
-    const replicas = this.#stateful([...standbyTasks, ...warmupTasks]);
-    const taskOffsets = replicas.map((task) => {
-      const key = taskKey(task.subtopologyId, task.partition);
-      const previous = this.#positions.get(key) ?? 0n;
-      const offset = previous < this.#changelogRecords ? previous + RESTORED_PER_TICK : previous;
-      positions.set(key, offset);
-      return { ...task, offset };
+  async #heartbeat({ member, reporter }: Thread): Promise<void> {
+    const report = reporter.next(this.#statefulTasks(member), this.#ticks * TICK_MS);
+    const response = await heartbeatOrRejoin(member, report);
+    if (response.errorCode === ERROR_CODES.NONE) reporter.configure(response);
+    else reporter.reset();
+  }
+
+  /** Creates a store for each task of a thread that has none on disk. */
+  #open(member: ScriptedMember): void {
+    for (const [id, { task, role }] of this.#statefulTasks(member)) {
+      const store = this.#stores.get(id) ?? { task, offset: 0n, closedTicks: 0 };
+      this.#stores.set(id, store);
+      store.closedTicks = 0;
+      if (role !== 'active' || this.#startedTasks.has(id)) continue;
+      this.#startedTasks.add(id);
+      store.offset = CHANGELOG_RECORDS;
+    }
+  }
+
+  /** Advances a thread's stores. As in Kafka Streams, its replicas wait while it restores an active task. */
+  #restore(member: ScriptedMember): void {
+    const isRestoring = this.#isRestoring(member);
+    for (const [id, { role }] of this.#statefulTasks(member)) {
+      const store = this.#stores.get(id) as Store;
+      store.closedTicks = 0;
+      if (this.#isBehind(id) && (role === 'active' || !isRestoring))
+        store.offset += RESTORED_PER_TICK;
+    }
+  }
+
+  /** Returns the positions of a thread's stores and of the closed ones, whose end offsets are unknown. */
+  #progress(member: ScriptedMember): TaskProgress[] {
+    const own = this.#statefulTasks(member);
+    const open = this.members.map((each) => this.#statefulTasks(each));
+    return [...this.#stores].flatMap(([id, { task, offset }]) => {
+      const position = { subtopologyId: task.subtopologyId, partition: task.partition, offset };
+      if (own.has(id)) return { ...position, endOffset: CHANGELOG_RECORDS };
+      return open.some((tasks) => tasks.has(id)) ? [] : position;
     });
-    return {
-      taskOffsets,
-      taskEndOffsets: replicas.map((task) => ({ ...task, offset: this.#changelogRecords })),
-    };
   }
 
-  #stateful(tasks: MemberTasks['activeTasks']): { subtopologyId: string; partition: number }[] {
-    return tasks
-      .filter(({ subtopologyId }) => this.#statefulIds.has(subtopologyId))
-      .flatMap(({ subtopologyId, partitions }) =>
-        partitions.map((partition) => ({ subtopologyId, partition })),
-      );
+  #isRestoring({ owned }: ScriptedMember): boolean {
+    return fromTaskIds(owned.activeTasks).some(({ id }) => this.#isBehind(id));
   }
+
+  /** A stateless task has no store, and is never behind. */
+  #isBehind(taskId: string): boolean {
+    return (this.#stores.get(taskId)?.offset ?? CHANGELOG_RECORDS) < CHANGELOG_RECORDS;
+  }
+
+  #statefulTasks({ owned }: ScriptedMember): Claims {
+    const claims = [...fromWireAssignment(owned)];
+    return new Map(claims.filter(([, { task }]) => this.#topology.isStateful(task.subtopologyId)));
+  }
+}
+
+/** Whether a member's new assignment lacks one of its active tasks. */
+function mustRevoke({ owned, assigned }: ScriptedMember): boolean {
+  const next = fromWireAssignment(assigned);
+  return fromTaskIds(owned.activeTasks).some(({ id }) => next.get(id)?.role !== 'active');
 }

@@ -1,5 +1,4 @@
-import { hasTask } from '../../../machines/model/task-list.ts';
-import type { ScriptedMember } from '../../client/member.ts';
+import { taskKey } from '../../../machines/model/task-list.ts';
 import type { OffsetSource } from '../../lag/ports.ts';
 
 /** The input of an average partition. Each of the others gets up to half more or less. */
@@ -35,12 +34,10 @@ export class SimulatedRecords implements OffsetSource {
     while (this.#ticks < ticks) this.#tick(() => true);
   }
 
-  /** @param members The running members of each group. */
-  tick(members: Readonly<Record<string, readonly ScriptedMember[]>>): void {
+  /** @param runningTasks The ids of the tasks that run, for each group. */
+  tick(runningTasks: Readonly<Record<string, readonly string[]>>): void {
     this.#tick((groupId, subtopologyId, partition) =>
-      (members[groupId] ?? []).some(({ owned }) =>
-        hasTask(owned.activeTasks, subtopologyId, partition),
-      ),
+      (runningTasks[groupId] ?? []).includes(taskKey(subtopologyId, partition)),
     );
   }
 

@@ -5,11 +5,10 @@ import type { MemberTopology, ScriptedMember } from '../../client/member.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { requestAdmin } from '../fetch-admin.ts';
 import { describeTopology, type Pipeline } from './descriptions.ts';
-import { SimulatedInstance } from './simulated-instance.ts';
+import { type SimulatedApplication, SimulatedInstance, TICK_MS } from './simulated-instance.ts';
 import type { Application } from './simulated-records.ts';
 
 export const STATEFUL_GROUP = 'payments';
-export const TICK_MS = 500;
 const SESSION_TIMEOUT_MS = 10_000;
 const REPORT_INTERVAL_MS = 5_000;
 /** How long the group rests between two steps. */
@@ -77,6 +76,12 @@ const STEPS = ['start', 'drain', 'awaitDrain', 'stop', 'start', 'crash'] as cons
 export class StatefulGroup {
   readonly #address: HostPort;
   readonly #adminAddress: HostPort;
+  readonly #application: SimulatedApplication = {
+    groupId: STATEFUL_GROUP,
+    topology: TOPOLOGY,
+    threads: 2,
+    startedTasks: new Set(),
+  };
   /** Oldest first. */
   readonly #instances: SimulatedInstance[] = [];
   /** The members of the instance that ended last. Their connection stays open, as after a hang. */
@@ -108,13 +113,13 @@ export class StatefulGroup {
     return group;
   }
 
-  /** The members of the instances that have neither stopped nor crashed. */
-  get members(): readonly ScriptedMember[] {
-    return this.#instances.flatMap(({ members }) => members);
+  get runningTasks(): readonly string[] {
+    return this.#instances.flatMap(({ runningTasks }) => runningTasks);
   }
 
   close(): void {
-    for (const member of [...this.members, ...this.#ended]) member.close();
+    const running = this.#instances.flatMap(({ members }) => members);
+    for (const member of [...running, ...this.#ended]) member.close();
   }
 
   /** Call this every {@link TICK_MS}. Returns a description of the step that it took, if any. */
@@ -133,11 +138,12 @@ export class StatefulGroup {
       return `${await this.#startInstance()} starts, and warms up its tasks before it takes them over.`;
     const oldest = this.#instances[0] as SimulatedInstance;
     if (step === 'drain') {
-      await this.#drain(oldest);
+      await requestDrain(this.#adminAddress, STATEFUL_GROUP, oldest.processId);
       return `${oldest.name} is drained: its tasks move before it stops. See the Overview.`;
     }
     if (step === 'awaitDrain') {
-      if (await this.#drain(oldest)) return `${oldest.name} is safe to stop.`;
+      if (await requestDrain(this.#adminAddress, STATEFUL_GROUP, oldest.processId))
+        return `${oldest.name} is safe to stop.`;
       this.#steps--;
       return undefined;
     }
@@ -152,21 +158,23 @@ export class StatefulGroup {
     return `${oldest.name} shuts down and leaves the group.`;
   }
 
-  /** Starts or renews a drain, and returns whether the instance is safe to stop. */
-  async #drain({ processId }: SimulatedInstance): Promise<boolean> {
-    const request: DrainBody = { processIds: [processId] };
-    const path = `/groups/${STATEFUL_GROUP}/drain`;
-    const { body } = await requestAdmin(this.#adminAddress, path, request);
-    return (body as Partial<DrainResponse> | undefined)?.safe === true;
-  }
-
   async #startInstance(): Promise<string> {
     const name = `${STATEFUL_GROUP}-${++this.#started}`;
     const connection = await ClientConnection.open(this.#address, { clientId: name });
-    const application = { groupId: STATEFUL_GROUP, topology: TOPOLOGY };
-    const instance = new SimulatedInstance(connection, name, application);
+    const instance = new SimulatedInstance(connection, name, this.#application);
     await instance.join();
     this.#instances.push(instance);
     return instance.name;
   }
+}
+
+/** Starts or renews a drain, and returns whether the process is safe to stop. */
+export async function requestDrain(
+  adminAddress: HostPort,
+  groupId: string,
+  processId: string,
+): Promise<boolean> {
+  const request: DrainBody = { processIds: [processId] };
+  const { body } = await requestAdmin(adminAddress, `/groups/${groupId}/drain`, request);
+  return (body as Partial<DrainResponse> | undefined)?.safe === true;
 }

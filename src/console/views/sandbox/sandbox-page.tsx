@@ -1,5 +1,9 @@
 import { useContext, useEffect } from 'preact/hooks';
-import { SANDBOX_GROUP, type SandboxResponse } from '../../../cli/demo/sandbox-api.ts';
+import {
+  RESTORATION_MS,
+  SANDBOX_GROUP,
+  type SandboxResponse,
+} from '../../../cli/demo/sandbox-api.ts';
 import { ConnectionStatus, changes } from '../../api/live-updates.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
@@ -23,7 +27,10 @@ export function SandboxPage() {
         <h1>Sandbox</h1>
         {resource.data && (
           <>
-            <span class="muted">The processes are simulated, and the coordinator is real.</span>
+            <span class="muted">
+              The coordinator is real. The processes and their restoration ({RESTORATION_MS / 1_000}{' '}
+              s for a task) are simulated.
+            </span>
             <a href={groupHref(SANDBOX_GROUP, 'timeline', { minutes: 5 })}>Timeline</a>
             <a href={groupHref(SANDBOX_GROUP)}>All views of this group</a>
           </>
@@ -95,4 +102,4 @@ function Sandbox({ sandbox }: { readonly sandbox: SandboxResponse }) {
 }
 
 const INTRODUCTION =
-  'Each process is one member of the group. It runs some of the active tasks, and keeps standby copies of the state of others. Kill or drain one, and select a task to follow its handover. In the charts, blue is a current state, numbers are the events since your last action, and letters are the steps of the handover.';
+  'Each process is one member of the group. Stop one, and its tasks pause until their state has been restored. Then drain another before you stop it, and compare the pauses on the timeline. Select a task to follow its handover. In the charts, blue is a current state, numbers are the events since your last action, and letters are the steps of the handover.';

@@ -59,6 +59,7 @@ export function TaskHandover({ chart, tasks, followed }: Props) {
         <div class="steps">
           <p>
             {followed.isPaused && <span class="badge error">Paused</span>} {followed.text}
+            {followed.isRestoring && ' It is still restoring the state.'}
           </p>
           <ol aria-label="Steps of the handover">
             {steps.map(({ label, cause, to, hold, atMs, endMs = atMs }) => (

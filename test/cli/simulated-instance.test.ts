@@ -1,0 +1,84 @@
+import { expect } from 'chai';
+import { SimulatedInstance } from '../../src/cli/demo/simulated-instance.ts';
+import type { ClientConnection } from '../../src/client/connection.ts';
+import type { MemberTasks, OffsetReport } from '../../src/client/member.ts';
+
+const TASK = [{ subtopologyId: '0', partitions: [0] }];
+const OTHER_TASK = [{ subtopologyId: '0', partitions: [1] }];
+const RESTORATION_TICKS = 12;
+
+describe('SimulatedInstance', () => {
+  let instance: SimulatedInstance;
+  let assignment: MemberTasks | undefined;
+  /** What the coordinator remembers: a heartbeat omits a list that has not changed. */
+  let reported: Record<keyof OffsetReport, Record<number, bigint | undefined>>;
+
+  function start(...startedTasks: string[]): void {
+    reported = { taskOffsets: {}, taskEndOffsets: {} };
+    const request = async (_: string, report: OffsetReport): Promise<object> => {
+      for (const list of ['taskOffsets', 'taskEndOffsets'] as const) {
+        const entries = report[list]?.map(({ partition, offset }) => [partition, offset]);
+        if (entries) reported[list] = Object.fromEntries(entries);
+      }
+      const tasks = assignment ?? { activeTasks: null };
+      assignment = undefined;
+      const pace = { taskOffsetIntervalMs: 500, acceptableRecoveryLag: 10_000n };
+      return { errorCode: 0, memberEpoch: 1, ...pace, ...tasks };
+    };
+    const subtopology = { subtopologyId: '0', stateChangelogTopics: [{ name: 'changelog' }] };
+    instance = new SimulatedInstance({ request } as unknown as ClientConnection, 'a', {
+      groupId: 'g',
+      topology: { epoch: 0, subtopologies: [subtopology] },
+      threads: 1,
+      startedTasks: new Set(startedTasks),
+    });
+  }
+
+  async function tick(count: number): Promise<void> {
+    for (let ticks = 0; ticks < count; ticks++) await instance.tick();
+  }
+
+  async function assign(tasks: Partial<MemberTasks>): Promise<void> {
+    assignment = { activeTasks: [], standbyTasks: [], warmupTasks: [], ...tasks };
+    await instance.tick();
+  }
+
+  it('runs a task at once as its first owner', async () => {
+    start();
+    await assign({ activeTasks: TASK });
+    expect(instance.runningTasks).to.deep.equal(['0_0']);
+  });
+
+  it('reports an active task without a copy until it is restored, while its standbys wait', async () => {
+    start('0_0');
+    await assign({ activeTasks: TASK, standbyTasks: OTHER_TASK });
+    await tick(RESTORATION_TICKS - 1);
+    expect(instance.runningTasks).to.deep.equal([]);
+    expect(reported).to.deep.equal({
+      taskOffsets: { 0: 1_100_000n, 1: 0n },
+      taskEndOffsets: { 0: 1_200_000n, 1: 1_200_000n },
+    });
+    await tick(1);
+    expect(instance.runningTasks).to.deep.equal(['0_0']);
+    expect(reported).to.deep.equal({ taskOffsets: { 1: 0n }, taskEndOffsets: { 1: 1_200_000n } });
+  });
+
+  it('runs a warmed-up task at once', async () => {
+    start('0_0');
+    await assign({ warmupTasks: TASK });
+    await tick(RESTORATION_TICKS);
+    await assign({ activeTasks: TASK });
+    expect(instance.runningTasks).to.deep.equal(['0_0']);
+  });
+
+  it('reports the state of a revoked task without an end offset until it is cleaned up', async () => {
+    start();
+    await assign({ activeTasks: TASK });
+    await assign({});
+    await tick(3);
+    expect(instance.runningTasks).to.deep.equal([]);
+    expect(reported).to.deep.equal({ taskOffsets: { 0: 1_200_000n }, taskEndOffsets: {} });
+    await tick(11);
+    expect(reported).to.deep.equal({ taskOffsets: {}, taskEndOffsets: {} });
+  });
+});
