@@ -94,23 +94,29 @@ describe("the demo's sandbox", function () {
   });
 
   it('resumes a process that was frozen before it acknowledged its assignment', async () => {
-    const added = { process: 'sandbox-4' };
     const sandbox = () => get<SandboxResponse>('sandbox');
-    const member = async () => (await sandbox()).processes[3]?.member;
+    const member = async (process: string) =>
+      (await sandbox()).processes.find(({ name }) => name === process)?.member;
     const config = ['groups', 'config', 'sandbox', '--set', 'streams.session.timeout.ms=60000'];
     expect(await new FakeIo().run(...config, bootstrap())).to.equal(0);
     await waitFor('running tasks', async () => (await sandbox()).tasks.every((t) => !t.isPaused));
     expect(await post('start')).to.equal(200);
-    await waitFor('an assignment', async () => (await member())?.tasks[0]);
-    expect(await post('freeze', added)).to.equal(200);
+    // A process acknowledges every assignment at once, apart from a revocation.
+    const { name } = await waitFor(
+      'a revocation',
+      async () =>
+        (await sandbox()).processes.find((each) => each.member?.tasks.some((t) => t.isRevoking)),
+      { timeoutMs: 60_000 },
+    );
+    expect(await post('freeze', { process: name })).to.equal(200);
     await waitFor(
       'an overdue acknowledgement',
-      async () => ((await member())?.removalInMs ?? 60_000) < 56_000,
+      async () => ((await member(name))?.removalInMs ?? 60_000) < 56_000,
     );
-    expect(await post('resume', added)).to.equal(200);
+    expect(await post('resume', { process: name })).to.equal(200);
     await waitFor(
       'an active task',
-      async () => (await member())?.tasks.some(({ role }) => role === 'active'),
+      async () => (await member('sandbox-4'))?.tasks.some(({ role }) => role === 'active'),
       { timeoutMs: 60_000 },
     );
   });
