@@ -44,6 +44,9 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
   function row({ name, processId, status, member }: SandboxProcess) {
     const drain = drains.find((candidate) => candidate.processId === processId);
     const toggle = status === 'frozen' ? 'resume' : 'freeze';
+    // The badge of a drain replaces its button, because the row has no room for both.
+    const actions: ProcessAction[] = ['stop', 'kill', toggle];
+    if (!member || !drain) actions.push('drain');
     return (
       <li key={name}>
         <div class="row">
@@ -57,12 +60,12 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
           <p class="muted">Not in the group</p>
         )}
         <div class="row">
-          {(['stop', 'kill', toggle, 'drain'] as const).map((action, index) => (
+          {actions.map((action, index) => (
             <button
               key={index}
               type="button"
               aria-label={`${LABELS[action]} ${name}`}
-              disabled={!accepts(status, action) || (action === 'drain' && !!drain)}
+              disabled={!accepts(status, action)}
               onClick={() => send(action, name)}
             >
               {LABELS[action]}
