@@ -11,7 +11,10 @@ import { requireKafka } from '../support/prerequisites.ts';
 const EXAMPLE = 'docs/examples/word-count';
 const LIBRARY = 'src/java';
 const SCRIPT_TIMEOUT_MS = 540_000;
-const page = readFileSync(join(projectRoot, 'docs/getting-started.md'), 'utf8');
+/** The trial at the end of the page has its own test, `test/browser/trial.check.ts`. */
+const [page = ''] = readFileSync(join(projectRoot, 'docs/getting-started.md'), 'utf8').split(
+  '\n## Try your own',
+);
 
 function codeBlocks(language: string): string[] {
   const blocks = [...page.matchAll(/^```(\w+)\n(.*?)^```$/gms)];
@@ -111,16 +114,6 @@ describe('docs/getting-started.md', function () {
 
   it('leaves all tasks with the first instance after the drain', () => {
     expect(outputOf('groups drain')).to.include('0_0 0_1 1_0 1_1');
-  });
-
-  it('counts in direct mode while Headgate is frozen', () => {
-    expect(outputOf('DirectConsumer')).to.match(/ MODE .* direct +stable /s);
-    expect(outputOf('kill -STOP')).to.equal('streams 3\n');
-  });
-
-  it('shows the records that wait for the stopped application', () => {
-    expect(outputOf('groups lag')).to.match(/^Lag: 5,00\d records/m);
-    expect(outputOf('groups lag')).not.to.match(/^word-count is (keeping up|idle)/);
   });
 
   it('removes its data', () => {
