@@ -14,7 +14,6 @@ import { extendedSuite } from '../../support/extended.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { CLIENT_DEFAULTS, type Instance } from '../../support/kafka/deployment.ts';
 import { JavaProgram } from '../../support/kafka/java-program.ts';
-import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { WAIT } from './rollout.ts';
 import { useCluster } from './use-cluster.ts';
@@ -30,17 +29,14 @@ extendedSuite('a full stop into direct mode, with default settings', function ()
   this.timeout(600_000);
   const cluster = useCluster('4.4.0', '4.4.0');
   let gateway: MeteredGateway;
-  let tools: KafkaTools;
   const classicInstances: Instance[] = [];
 
   before(async () => {
-    tools = new KafkaTools();
     gateway = await MeteredGateway.open(cluster().folder, ['--upstream', cluster().brokers]);
   });
 
   after(async () => {
     await Promise.all(classicInstances.map((instance) => instance.kill()));
-    await tools?.close();
     await gateway?.close();
   });
 
@@ -51,10 +47,16 @@ extendedSuite('a full stop into direct mode, with default settings', function ()
   }
 
   async function untilEmpty(id: string): Promise<void> {
-    const args = ['--bootstrap-server', cluster().brokers, '--describe', '--group', id, '--state'];
-    const isEmpty = async () =>
-      (await tools.run('kafka-consumer-groups', args)).output.includes('Empty');
-    await waitFor(`${id} to be empty`, isEmpty, { ...WAIT, pause: () => sleep(3_000) });
+    let list = '';
+    const isEmpty = async () => {
+      list = await groups('list', '--all', '--bootstrap', gateway.bootstrap);
+      return new RegExp(`^${id} .*Empty`, 'm').test(list);
+    };
+    await waitFor(`${id} to be empty`, isEmpty, {
+      ...WAIT,
+      pause: () => sleep(3_000),
+      details: () => list,
+    });
   }
 
   async function migrate(version: string): Promise<void> {
