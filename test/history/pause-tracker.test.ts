@@ -44,10 +44,15 @@ function pausesOf({ entries, harness, recorder }: RecordedGroup) {
 const lastPause = (group: RecordedGroup) => pausesOf(group).at(-1);
 const linesOf = ({ entries }: RecordedGroup) => entries.flatMap(entryLines);
 
-/** Lets a member report, once a second, how much of the three tasks it has left to restore. */
-async function restore(group: RecordedGroup, n: number, lags: readonly number[]): Promise<void> {
+/** Lets a member report, once a second, how much of some tasks it has left to restore. */
+async function restore(
+  group: RecordedGroup,
+  n: number,
+  lags: readonly number[],
+  partitions = [3, 4, 5],
+): Promise<void> {
   const at = (offset: bigint) =>
-    [3, 4, 5].map((partition) => ({ subtopologyId: '0', partition, offset }));
+    partitions.map((partition) => ({ subtopologyId: '0', partition, offset }));
   for (const lag of lags) {
     await group.harness.clock.advance(1000);
     const taskOffsets = at(END_OFFSET - BigInt(lag));
@@ -305,6 +310,32 @@ describe('paused task-seconds', () => {
       expect(lastPause(group)).to.deep.include({ tasks: 3, openTasks: 0, gaps: ['rareReports'] });
       expect(lastPause(group)?.taskMs).to.be.at.least(3 * 60_000);
       expect(group.recorder.pauseTotals('g').incomplete).to.equal(incomplete);
+    });
+
+    it('count each task once in a rebalance that pauses more tasks than it lists', async () => {
+      const group = await RecordedGroup.start({ numWarmupReplicas: 0 });
+      for (const topic of ['in', 'app-store-changelog']) group.harness.topics.set(topic, 1000);
+      group.followReports();
+      await group.join(1);
+      await group.join(2);
+      await group.run(20);
+      await group.stop(2);
+      await group.run(60);
+      const moved = Array.from({ length: 500 }, (_, index) => 500 + index);
+      await restore(group, 1, [30_000], moved);
+      await group.run(1);
+      expect(lastPause(group)).to.include({ tasks: 500, openTasks: 500 });
+    });
+
+    it("count from a load although another task's pause has ended before the report", async () => {
+      const group = await settled();
+      await group.reload();
+      await restore(group, 1, [30_000, 20_000, 10_000], [0]);
+      await group.send(1, { taskOffsets: [], taskEndOffsets: [] });
+      await group.run(16);
+      await restore(group, 2, [30_000], [3]);
+      await group.run(1);
+      expect(othersOf(group).map(({ taskMs }) => taskMs)).to.deep.equal([3_000, 20_000]);
     });
 
     it('count a small lag only once it has outlasted the reports of a promotion', async () => {
