@@ -19,6 +19,8 @@ export type Account = {
   readonly gaps: PauseGap[];
   /** The longest pauses that have ended. */
   ended: TaskPause[];
+  /** Every task whose pause has ended, so that `tasks` does not count it again after a late report. */
+  readonly endedTasks: Set<string>;
   /** Whether the account is in the total of incomplete pauses. A late report can reopen it. */
   isCountedIncomplete: boolean;
   /** When the journal next gets the figure so far, if tasks are still being restored then. */
@@ -50,6 +52,7 @@ export function newAccount(): Account {
     openTasks: 0,
     gaps: [],
     ended: [],
+    endedTasks: new Set(),
     isCountedIncomplete: false,
   };
 }
@@ -68,6 +71,7 @@ export function addTaskGap(paused: PausedTask, gap: PauseGap): void {
 export function closePause(paused: PausedTask): void {
   const { account } = paused;
   account.openTasks--;
+  account.endedTasks.add(paused.task);
   // The list may grow to twice its limit, so that few additions need a sort.
   if (account.ended.push(taskPauseOf(paused, false)) >= 2 * LONGEST_PAUSES_MAX)
     account.ended = keepLongest(account.ended);

@@ -96,8 +96,8 @@ export class PauseTracker {
   #origin: { readonly atMs: number; readonly isLoad: boolean } | 'awaited' | undefined;
   /** The latest rebalance that has ended. The first reports of its tasks usually come later. */
   #previous: { readonly account: Account; readonly endedAtMs: number } | undefined;
-  /** The latest end of any pause. No adopted pause begins earlier, so no time is counted twice. */
-  #closedAtMs = 0;
+  /** The end of each task's latest pause. Its next one begins no earlier, so no time is counted twice. */
+  readonly #closedAtMs = new Map<string, number>();
 
   constructor(loadedAtMs?: number) {
     if (loadedAtMs !== undefined) this.#origin = { atMs: loadedAtMs, isLoad: true };
@@ -190,6 +190,7 @@ export class PauseTracker {
     }
     this.#unowned.clear();
     this.#owners.clear();
+    this.#closedAtMs.clear();
     const current = this.#current;
     // The orderly stop of a group's only member interrupts nothing.
     if (current?.rebalance === null && current.taskMs === 0) this.#current = undefined;
@@ -382,11 +383,11 @@ export class PauseTracker {
     const account = this.#accountForReport(
       (origin ?? changedAtMs) !== undefined && isRecent(this.#previous?.endedAtMs),
     );
-    const counted = new Set(account.ended.map(({ task }) => task));
+    const counted = account.endedTasks;
     for (const task of tasks) {
       const since = counted.has(task) ? undefined : origin;
       const startMs = Math.max(
-        this.#closedAtMs,
+        this.#closedAtMs.get(task) ?? 0,
         Math.min(atMs, since?.atMs ?? changedAtMs ?? atMs),
       );
       const followsLoad = since?.isLoad === true;
@@ -493,7 +494,8 @@ export class PauseTracker {
 
   #close(paused: PausedTask): void {
     closePause(paused);
-    this.#closedAtMs = Math.max(this.#closedAtMs, paused.countedUntilMs);
+    const { task, countedUntilMs } = paused;
+    this.#closedAtMs.set(task, Math.max(this.#closedAtMs.get(task) ?? 0, countedUntilMs));
   }
 
   #countIfIncomplete(account: Account): void {
