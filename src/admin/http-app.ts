@@ -28,7 +28,6 @@ const STREAM_IDLE_TIMEOUT_MS = 30_000;
 const STREAM_TIMEOUT_MS = 30 * 60_000;
 const CHUNK_BYTES = 64 * 1_024;
 const PIPELINED_MAX = 32;
-/** No client receives this error. It ends the work that is left when a response closes. */
 const COMMON_HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
 /** Attaches a Fastify application with the admin routes to a server that is not yet listening. */

@@ -41,5 +41,5 @@ export class HttpError extends Error {
   }
 }
 
-/** The reason with which a request's signal aborts. */
+/** The reason with which a request's signal aborts. It ends the work that is left when a response closes. */
 export const ABANDONED = new HttpError(503, 'The client no longer waits for the response');
