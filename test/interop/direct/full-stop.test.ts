@@ -20,6 +20,8 @@ import { useCluster } from './use-cluster.ts';
 
 const CLASSIC_VERSIONS = ['4.4.0', '3.9.2'];
 const INSTANCES = ['a', 'b'];
+/** The wait of the way back, in which the placeholder leaves. */
+const RELEASE_MS = 20_000;
 
 const standbysOf = ({ assigned }: MemberView) => assigned.standby;
 const hasActiveTasks = ({ threads }: Instance['lines'][number]) =>
@@ -112,6 +114,7 @@ extendedSuite('a full stop into direct mode, with default settings', function ()
     expect(await groups('migration', id, '--admin', gateway.admin)).not.to.include('Warning');
     await Promise.all(INSTANCES.map((name) => app.close(name)));
     await untilEmpty(id);
+    await sleep(RELEASE_MS);
     const returned = await runClassic(version === '4.4.0' ? 'kept' : 'empty');
 
     // This time, no instance starts before the group is empty.
