@@ -348,7 +348,7 @@ export class Endpoint {
     this.#keyBackOffs.set(key, { failures: failures + 1, retryAtMs: nowMs + delayMs, error });
     this.#keyWarnings.warn(
       { ...this.address, subject: key.names, file: key.file, reason: errorMessage(error) },
-      "Cannot connect with a client key, although Headgate's own certificate works. Check that the broker trusts the key's issuer.",
+      "Cannot connect with a client key, although Headgate's own certificate works. If this repeats, check that the broker trusts the key's issuer.",
     );
   }
 }

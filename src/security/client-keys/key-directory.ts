@@ -32,12 +32,18 @@ export class KeyDirectory {
     return new Map([...this.#entries].map(([path, { file }]) => [path, file]));
   }
 
-  /** Returns a listing that changes whenever a file does. Rejects if the directory is unreadable. */
+  /** Returns a listing that changes whenever a key's file does. Rejects if the directory is unreadable. */
   async scan(): Promise<Buffer> {
     const entries = new Map<string, Entry>();
     await this.#scanDirectory(this.#path, entries);
     this.#entries = entries;
-    return Buffer.from(JSON.stringify([...entries].map(([path, { version }]) => [path, version])));
+    // Changes to other files, such as a log, would keep the listing from ever settling.
+    const listing = [...entries].map(([path, { version, file }]) =>
+      (file.certificate ?? file.problem) === undefined && file.privateKeys.size === 0
+        ? [path]
+        : [path, version],
+    );
+    return Buffer.from(JSON.stringify(listing));
   }
 
   async #scanDirectory(directory: string, entries: Map<string, Entry>): Promise<void> {

@@ -21,6 +21,7 @@ type PrivateKey = { readonly key: KeyObject; readonly keyFile: string };
 
 const NO_PRIVATE_KEY =
   'No file has the private key of its certificate. Add the key as unencrypted PEM.';
+const EMPTIED = 'It no longer has a certificate. Restore it, or delete the file to remove the key.';
 const NO_CERTIFICATE =
   "No file begins with a client's certificate for its private key. Add a certificate that is not an authority's, or remove the key.";
 
@@ -43,16 +44,17 @@ export class KeyTable {
     const earlier = previous === undefined ? [] : [...previous.#keys.values()].flat();
     const loaded = new Set(this.#pairFiles(files, earlier, nowMs));
     const { problems } = this;
+    for (const { file } of earlier) {
+      const isEmptied = files.has(file) && files.get(file)?.certificate === undefined;
+      if (isEmptied && !problems.has(file)) problems.set(file, EMPTIED);
+    }
     const isFaulty = (path: string) => problems.has(path) || problems.has(dirname(path));
     const exists = (path: string) => files.has(path) || isFaulty(path);
     this.#kept = earlier.filter(
       (key) => !loaded.has(key) && isFaulty(key.file) && exists(key.keyFile),
     );
-    for (const key of [...loaded, ...this.#kept])
+    for (const key of [...inOrderOfPreference(loaded), ...inOrderOfPreference(this.#kept)])
       this.#keys.set(key.names, [...(this.#keys.get(key.names) ?? []), key]);
-    // Two files can begin with the same certificate, and only one of them has its issuers.
-    for (const keys of this.#keys.values())
-      keys.sort((a, b) => b.validToMs - a.validToMs || b.chain.length - a.chain.length);
   }
 
   /** The number of different subjects that have a key, whether or not it is valid. */
@@ -97,10 +99,8 @@ export class KeyTable {
       if ([...privateKeys.keys()].some((publicKey) => !certified.has(publicKey)))
         this.problems.set(file, NO_CERTIFICATE);
       if (certificate === undefined) continue;
-      const [known, privateKey] = [
-        knownKeys.get(certificate.chain),
-        allKeys.get(certificate.publicKey),
-      ];
+      const known = knownKeys.get(certificate.chain);
+      const privateKey = allKeys.get(certificate.publicKey);
       const key =
         known !== undefined && known.key === privateKey?.key
           ? known
@@ -110,6 +110,11 @@ export class KeyTable {
       if (typeof key !== 'string') yield key;
     }
   }
+}
+
+/** The key that expires last comes first. Of two files with one certificate, only one may have its issuers. */
+function inOrderOfPreference(keys: Iterable<ClientKey>): readonly ClientKey[] {
+  return [...keys].sort((a, b) => b.validToMs - a.validToMs || b.chain.length - a.chain.length);
 }
 
 /** Returns the key, or why it is unusable. */

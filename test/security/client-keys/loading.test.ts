@@ -212,6 +212,30 @@ describe('the directory of client keys', () => {
     await until('the removal of the private key', () => keyOf(orders) === undefined);
   });
 
+  it('keeps a key while its file is empty or not yet valid, but prefers a valid replacement', async () => {
+    write({ 'orders.pem': pem(orders) });
+    await open();
+    write({ 'orders.pem': '' });
+    await until('the empty file', () => keys.current.isStale(clock.nowMs()));
+    const shorter = authority.issue('orders', { validDays: [1, 5] });
+    write({ 'orders.pem': pem(shorter) });
+    await until('the replacement', () => problems().length === 2);
+    const expiries = [0, 2].map((days) => keyOf(orders, clock.nowMs() + days * DAY_MS)?.validToMs);
+    expect(expiries).to.deep.equal([orders, shorter].map(expiryOf));
+  });
+
+  it('removes a key although another file keeps changing', async () => {
+    write({ 'orders.pem': pem(orders), log: '' });
+    await open();
+    rmSync(join(folder, 'orders.pem'));
+    let text = '';
+    await until('the removal', () => {
+      text += 'x';
+      write({ log: text });
+      return keyOf(orders) === undefined;
+    });
+  });
+
   it('keeps a key while its subdirectory is unreadable, but not once that is gone', async () => {
     write({ 'orders/key.pem': pem(orders) });
     await open();
