@@ -69,7 +69,9 @@ export function pauseLabel(
 /** @param scope Names the rebalance, if the text does not directly follow it. */
 export function pauseText(pause: Pause, scope = ''): string {
   if (isUninterrupted(pause))
-    return pause.isStart ? 'No task was running before this rebalance' : 'No running task paused';
+    return pause.isStart
+      ? 'No task was running before this rebalance'
+      : 'This rebalance paused no running task';
   const figure = pauseFigure(pause);
   const unknown = pause.openTasks > 0 ? 'not known yet' : 'unknown';
   const summary =

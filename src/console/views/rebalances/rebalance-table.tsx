@@ -69,7 +69,7 @@ export const REBALANCE_COLUMNS: readonly Column<Rebalance>[] = [
 ];
 
 const PAUSE_COLUMN: Column<RebalancesResponse['rebalances'][number]> = {
-  title: 'Paused',
+  title: 'Pause it caused',
   sortKey: ({ pause }) => pause?.taskMs ?? '',
   cell: ({ pauseLabel }) => <PauseCell label={pauseLabel} />,
 };
