@@ -35,7 +35,7 @@ const TOPIC_VISIBLE = [
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
   ERROR_CODES.INVALID_TOPIC_EXCEPTION,
 ];
-/** Every supported broker has this version. It names its topics, and adds none to a transaction. */
+/** Every supported broker has this version. It names its topics, and never adds a partition to a transaction. */
 const TXN_COMMIT_VERSION = 3;
 /** Brokers append a UUID to every classic member id, so this id matches no member. */
 const PROBE_MEMBER = { generationId: -1, memberId: 'headgate-authorization-probe' };

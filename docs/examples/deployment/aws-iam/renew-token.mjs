@@ -3,7 +3,7 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { generateAuthToken } from 'aws-msk-iam-sasl-signer-js';
 
-/** A token lasts at most 15 minutes, so the previous one outlives several failed renewals. */
+/** A token normally lasts 15 minutes, so the previous one outlives several failed renewals. */
 const INTERVAL_MS = 60_000;
 const [region, file] = process.argv.slice(2);
 if (!region || !file) throw new Error('Usage: node renew-token.mjs REGION FILE');

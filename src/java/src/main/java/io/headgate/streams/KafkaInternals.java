@@ -126,8 +126,8 @@ final class KafkaInternals {
   }
 
   /**
-   * Returns those of the wrapper's config and of the fields that are first used while tasks run
-   * which Kafka lacks. Every other field is read when a stream thread's clients are created.
+   * Returns the names that Kafka lacks, among the wrapper's config and the fields that are first
+   * used while tasks run. Every other field is read when a stream thread's clients are created.
    */
   static List<String> missingNames() {
     List<String> missing = new ArrayList<>();
