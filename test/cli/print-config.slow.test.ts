@@ -149,6 +149,16 @@ describe('headgate config --check', function () {
         'upstream.ssl.keystore.location': file(otherKey.key + otherKey.cert),
       }),
     ],
+    'a missing directory of client keys': [
+      /no such directory\. Set gateway\.client\.keys\.dir/,
+      () => ({
+        ...tls(),
+        ...upstreamTls(),
+        'ssl.client.auth': 'required',
+        'ssl.ca.location': file(authority.cert),
+        'gateway.client.keys.dir': missing(),
+      }),
+    ],
     'a module without a function': [
       /expected a function/,
       () => ({ 'assignors.modules': `a=${file('export default 1')}` }),

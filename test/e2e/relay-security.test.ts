@@ -117,7 +117,13 @@ describe('relayed requests with SASL_SSL', () => {
     expect(security.requests.filter((line) => line.endsWith('OffsetCommit'))).to.deep.equal([
       'alice OffsetCommit',
       'alice TxnOffsetCommit',
+      'bob TxnOffsetCommit',
     ]);
+    // Bob's request only probes his transactional id, and names no valid topic.
+    const committedTopics = deployment.cluster.brokers
+      .flatMap((broker) => broker.requests('TxnOffsetCommit'))
+      .flatMap(({ topics }) => topics.filter((topic) => topic.name !== ''));
+    expect(committedTopics).to.have.length(1);
     expect(security.violations).to.deep.equal([]);
   });
 

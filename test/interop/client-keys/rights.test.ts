@@ -76,7 +76,13 @@ describe('a gateway with a client key for each application, and default settings
   async function accessOf(name: string, address: HostPort): Promise<Record<string, string>> {
     const connection = await connect(name, address);
     const results: Record<string, string> = {};
-    const record = { offset: 0n, timestamp: 0n, key: null, value: Buffer.from(name), headers: [] };
+    const record = {
+      offset: 0n,
+      timestamp: BigInt(Date.now()),
+      key: null,
+      value: Buffer.from(name),
+      headers: [],
+    };
     const records = encodeRecordBatches([{ records: [record] }]);
     for (const topic of ['orders-notes', 'payments-notes', 'headgate-state']) {
       const topicData = [{ name: topic, partitionData: [{ index: 0, records }] }];
