@@ -31,7 +31,7 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   release: new RegExp(`^(${ALL_RELEASES.join('|')})$`),
 };
 
-/** The client settings that docs/zero-downtime.md recommends for short handovers. */
+/** The client settings that docs/placement.md recommends for short handovers. */
 export const SHORT_HANDOVERS = ['poll.ms=20', 'fetch.max.wait.ms=100', 'linger.ms=10'];
 
 /** The group config that docs/failures.md recommends for a group with standbys. */

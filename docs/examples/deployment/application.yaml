@@ -1,5 +1,6 @@
 # A Kafka Streams application that connects through the gateway, and drains in a stop hook.
-# See docs/zero-downtime.md, also for the changes that a StatefulSet needs.
+# See docs/zero-downtime.md. docs/examples/deployment/README.md has the set-up, and the changes
+# that a StatefulSet needs.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -62,9 +62,9 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   });
 
   it('deploys both examples', async () => {
-    await follow('zero-downtime', 'streams.num.standby.replicas');
+    await follow('examples/deployment/README', 'streams.num.standby.replicas');
     await follow('applications', 'direct-application.yaml');
-    await follow('zero-downtime', 'orders-drain');
+    await follow('examples/deployment/README', 'orders-drain');
     await Promise.all(APPLICATIONS.map((id) => progress.catchUp(id, 0)));
     await settle('headgate');
     expect(await observe(() => sleep(10_000))).to.deep.include({ starts: 0, tasksAtStop: [] });
@@ -182,7 +182,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
     const startMs = Date.now();
     await cluster.shell(`
       kubectl scale deployment orders --replicas=0
-      ${commandsOf('zero-downtime', '--grace-period')}
+      ${commandsOf('examples/deployment/README', '--grace-period')}
       kubectl wait --for=delete pod --selector 'app in (orders, payments)' --timeout=60s`);
     console.log(`      stopped after ${Math.round((Date.now() - startMs) / 1_000)} s`);
     const failures = cluster.logs

@@ -80,7 +80,7 @@ extendedSuite(
       await awaitPods(5, 180_000);
       await sleep(10_000);
       const startMs = Date.now();
-      await cluster.shell(commandsOf('zero-downtime', 'kubectl rollout undo'));
+      await cluster.shell(commandsOf('examples/deployment/README', 'kubectl rollout undo'));
       console.log(`      the commands took ${Date.now() - startMs} ms`);
       expect(await cluster.shell(`${GROUPS} why ${APP}`)).to.contain('while it was draining');
       await progress.catchUp(APP, 0);
@@ -120,7 +120,7 @@ extendedSuite(
       // This outlasts the default timeout of the drain.
       await sleep(25_000);
       await progress.catchUp(APP, 0);
-      await cluster.shell(commandsOf('zero-downtime', '--grace-period'));
+      await cluster.shell(commandsOf('examples/deployment/README', '--grace-period'));
       await awaitPods(1, 60_000);
     });
   },
