@@ -63,7 +63,7 @@ These values are valid Java syntax but rarely mean what was intended, so Headgat
 |---|---|
 | \`"zone,rack"\` | The quotes are part of the value. |
 | \`zone # comment\` | The comment is part of the value. |
-| \`~/data\`, \`$HOME/data\`, \`\${env:DATA}\` | Nothing is expanded, except for [references](../security.md#secrets) in secrets and upstream security settings. |
+| \`~/data\`, \`$HOME/data\`, \`\${env:DATA}\` | Nothing is expanded, except for [references](security.md#secrets) in secrets and upstream security settings. |
 | \`C:\\temp\\new\` | \`\\t\` is a tab and \`\\n\` a newline. Write \`C:/temp/new\`. |
 
 ### Sharing a file with a broker
@@ -82,7 +82,7 @@ To run without that protection, override the setting with an empty value: \`--se
 
 ### Secrets
 
-[Secrets](../security.md#secrets) and the values of unknown or ignored settings are never printed. A malformed line is reported only by
+[Secrets](security.md#secrets) and the values of unknown or ignored settings are never printed. A malformed line is reported only by
 its number, because it may belong to a secret. All other values are public, so one that contains \`user:password@\`, a private key or a
 secret setting is rejected without being shown.
 
@@ -92,7 +92,7 @@ The variables that Kubernetes adds for a Service named \`headgate\` or \`headgat
 
 ### Checks of the ACL file
 
-Headgate looks for rules in the [ACL file](../security.md#standalone-users-and-acls) that can never match:
+Headgate looks for rules in the [ACL file](security.md#standalone-users-and-acls) that can never match:
 
 | Field | Can match nothing if it |
 |---|---|

@@ -1,4 +1,4 @@
-/** The Kafka port's part of the log of changes. See docs/security.md#log-of-changes. */
+/** The Kafka port's part of the log of changes. See docs/reference/security.md#log-of-changes. */
 
 import type { Clock, Log } from '../../actors/ports.ts';
 import { isLocalConfig } from '../gateway/handlers/configs.ts';
