@@ -19,7 +19,7 @@ A surge deployment replaces each instance by one with an empty disk. "In a Deplo
 A drain moves an instance's tasks before it stops, and Kafka has none. The manual's recipe is direct mode with a drain, and needs no tuning.
 A tuned application has a standby and short client waits. With the classic protocol it also leaves on close, and has a 6 s session and frequent heartbeats.
 The classic protocol has twelve warm-ups here, because its default of two takes too long for a short run, although it can pause less.
-Each row is one group, and the tuned ones vary severalfold between runs. docs/performance.md has all settings and other operations.
+Each row is one group, and the tuned ones vary severalfold between runs. docs/reference/measurements.md has all settings and other operations.
 `;
 
 export function formatIntroduction({ records, restoreRate }: RunOptions): string {

@@ -1,4 +1,5 @@
-// `npm run bench:compare`: reproduces the comparison with Kafka and HAProxy in docs/performance.md.
+// `npm run bench:compare`: reproduces the comparison with Kafka and HAProxy in
+// docs/reference/measurements.md.
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { errorMessage } from '../../machines/lib/error-message.ts';

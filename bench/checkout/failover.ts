@@ -219,6 +219,6 @@ async function main(options: Options): Promise<void> {
 
 await runBench(
   'failover',
-  { options: OPTIONS, notes: 'See "Failover" in docs/performance.md.\n' },
+  { options: OPTIONS, notes: 'See "Failover" in docs/reference/measurements.md.\n' },
   main,
 );
