@@ -40,7 +40,7 @@ const NO_GROUPS: ReadonlySet<string> = new Set();
 /**
  * Applies the upstream cluster's ACLs to the requests that the gateway answers itself. For each
  * right that a request needs, a harmless upstream request (a probe) obtains the cluster's verdict.
- * If a verdict is unavailable, the request gets a retriable error. See docs/security.md.
+ * If a verdict is unavailable, the request gets a retriable error. See docs/reference/security.md.
  */
 export class AuthorizationLayer {
   readonly #deps: AuthorizationLayerDependencies;

@@ -13,7 +13,7 @@ import org.apache.kafka.common.protocol.Errors;
 /**
  * The state of a stream thread's membership, which decides what happens to its writes and commits.
  * The network threads of its consumer and its producer share this object. The states are drawn in
- * docs/direct-mode.md.
+ * docs/internals/gateway.md#direct-mode.
  */
 final class Member {
   /**
