@@ -37,8 +37,14 @@ const CITING_FOLDERS = [
 const RELEASED_CITATIONS = [
   'docs/applications.md#a-new-application',
   'docs/deployment.md',
+  'docs/failures.md#a-crash-or-a-failed-host',
   'docs/monitoring.md',
+  'docs/operations.md',
+  'docs/reference/assignors.md#custom-assignors',
+  'docs/reference/settings.md',
+  'docs/reference/topology-descriptions.md#custom-stores',
   'docs/zero-downtime.md',
+  'docs/zero-downtime.md#adapting-the-examples',
   'docs/zero-downtime.md#the-costs-of-a-long-drain',
 ];
 
