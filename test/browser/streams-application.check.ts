@@ -57,7 +57,7 @@ describe('console with a real application and default settings', function () {
     await link(page, 'orders').click();
     await app.balanced(2 * PARTITIONS);
     await expectCount(rows(page, 'Members'), 1);
-    const [survivor = ''] = await memberNames();
+    const [survivor] = await memberNames();
 
     const added = app.start('b', 'count', 'counts');
     await app.balanced(2 * PARTITIONS);
@@ -90,15 +90,11 @@ describe('console with a real application and default settings', function () {
     await link(page, 'Rebalances').click();
     await see(rows(page, 'Rebalances').first(), cause);
     await link(rows(page, 'Rebalances').first(), 'Timeline').click();
-    const causeByProcess = cause.replace('-t1 ', ' ');
-    await see(page.getByLabel('Pauses'), causeByProcess);
+    await see(page.getByLabel('Pauses'), cause.replace('-t1 ', ' '));
     await page
       .getByRole('button', { name: new RegExp(`^${task}: Paused for about [45]\\d s`) })
       .click();
-    await see(
-      page.getByLabel('Selected part'),
-      `to ${survivor.replace(/-t1$/, '')} because ${causeByProcess}`,
-    );
+    await see(page.getByLabel('Selected part'), `to ${survivor} because ${cause}`);
     await link(page, 'Groups').click();
     await rows(page, 'Groups')
       .getByRole('link', { name: /^[\d,]+$/ })
