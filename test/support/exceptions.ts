@@ -129,7 +129,7 @@ export const EXCEPTIONS = {
 
   // The faults of Kafka that end a stream thread
   noMetadata: threadDeath('Topic not present in metadata'),
-  offsetsOfRemovedMember: threadDeath('UnknownMemberIdException'),
+  offsetsOfRemovedMember: threadDeath('Failed to initialize offsets'),
   pollWithoutSubscription: threadDeath('Consumer is not subscribed to any topics'),
   assignmentWithoutSubscription: threadDeath('Attempt to dynamically assign partitions'),
   topologyAfterJoin: threadDeath('Topology can only be sent with MemberEpoch 0'),

@@ -38,7 +38,8 @@ const WAIT = { timeoutMs: 120_000, pause: () => sleep(500) };
 /** A text in each error that Kafka's client can throw on a removed thread. */
 const DEATHS = {
   pollWithoutSubscription: EXCEPTIONS.pollWithoutSubscription.quote,
-  offsetsOfRemovedMember: EXCEPTIONS.offsetsOfRemovedMember.quote,
+  // A client with a long retry back-off throws this error without the exception's usual text.
+  offsetsOfRemovedMember: 'UnknownMemberIdException',
 };
 
 export type GroupKind = {
