@@ -38,7 +38,8 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
 /**
  * Whether a draining task waits for a warm-up slot. Each round of warm-ups takes two epochs, and
  * each epoch waits for a heartbeat of every member. At the regular interval, 24 quick tasks for one
- * thread would take two minutes. An explicit limit keeps that slower pace.
+ * thread would take two minutes, so the members heartbeat more often. This is false under an
+ * explicit limit of warm-ups, which keeps the regular interval.
  */
 export function drainsInRounds(builder: DecisionBuilder): boolean {
   const { settings } = builder.context;

@@ -37,11 +37,9 @@ export class KeyDirectory {
     const entries = new Map<string, Entry>();
     await this.#scanDirectory(this.#path, entries);
     this.#entries = entries;
-    // Changes to other files, such as a log, would keep the listing from ever settling.
+    // An unrelated file has no version here. A growing log would keep the listing from ever settling.
     const listing = [...entries].map(([path, { version, file }]) =>
-      (file.certificate ?? file.problem) === undefined && file.privateKeys.size === 0
-        ? [path]
-        : [path, version],
+      isUnrelated(file) ? [path] : [path, version],
     );
     return Buffer.from(JSON.stringify(listing));
   }
@@ -65,4 +63,8 @@ export class KeyDirectory {
       }
     }
   }
+}
+
+function isUnrelated({ certificate, privateKeys, problem }: KeyFile): boolean {
+  return certificate === undefined && privateKeys.size === 0 && problem === undefined;
 }

@@ -62,7 +62,10 @@ export class KeyTable {
     return this.#keys.size;
   }
 
-  /** Returns the valid key with these names that expires last, so that renewals need no order. */
+  /**
+   * Returns the valid key with these names that expires last, so that renewals need no order. A key
+   * that has outlasted its files is used only if no other is valid.
+   */
   find(names: string, atMs: number): ClientKey | undefined {
     return this.#keys.get(names)?.find((key) => key.validFromMs <= atMs && atMs < key.validToMs);
   }
@@ -83,7 +86,11 @@ export class KeyTable {
     return expiries.sort((a, b) => a.atMs - b.atMs)[0];
   }
 
-  /** @param earlier An unchanged key is reused, because its TLS context is expensive to create. */
+  /**
+   * Pairs each certificate with its private key, and adds the faulty files to `problems`.
+   *
+   * @param earlier An unchanged key is reused, because its TLS context is expensive to create.
+   */
   *#pairFiles(
     files: ReadonlyMap<string, KeyFile>,
     earlier: readonly ClientKey[],
@@ -112,7 +119,10 @@ export class KeyTable {
   }
 }
 
-/** The key that expires last comes first. Of two files with one certificate, only one may have its issuers. */
+/**
+ * Puts the key that expires last first. The longer chain breaks a tie, because a certificate can be
+ * in two files, such as cert.pem and fullchain.pem.
+ */
 function inOrderOfPreference(keys: Iterable<ClientKey>): readonly ClientKey[] {
   return [...keys].sort((a, b) => b.validToMs - a.validToMs || b.chain.length - a.chain.length);
 }
