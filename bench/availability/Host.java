@@ -45,6 +45,7 @@ public class Host {
     static final ScheduledExecutorService scheduler = Executors.newSingleThreadScheduledExecutor();
     /** The instances with a thread that waits to be killed in its transaction. Null while commits proceed. */
     static volatile Set<String> heldInstances;
+    static final CountDownLatch shutdown = new CountDownLatch(1);
     static String broker;
     /** The security settings of this JVM's own clients. */
     static Map<String, Object> security = Map.of();
@@ -98,12 +99,23 @@ public class Host {
             }
             case "start" -> instances.get(name).start();
             case "drain" -> Headgate.drain(command.get("group").asText(), Duration.ofSeconds(command.get("timeoutS").asInt()));
+            case "drainOnSigterm" -> drainOnSigterm(instances.get(name), Duration.ofSeconds(command.get("timeoutS").asInt()));
+            case "awaitShutdown" -> shutdown.await();
             case "close" -> instances.remove(name).close();
             case "holdCommits" -> holdCommits(command.get("timeoutMs").asLong());
             case "leave" -> instances.remove(name).close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
             case "remain" -> instances.remove(name).close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP));
             default -> RandomHost.execute(command, config);
         }
+    }
+
+    /** Prepares this JVM's only instance for SIGTERM, as the manual's recipe does. */
+    static void drainOnSigterm(KafkaStreams streams, Duration timeout) {
+        Headgate.drainOnSigterm(timeout);
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            shutdown.countDown();
+            streams.close(Duration.ofSeconds(20));
+        }));
     }
 
     /** Stops every transaction of this JVM just before its commit, and returns once each instance has one that is stopped. */

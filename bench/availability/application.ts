@@ -265,7 +265,11 @@ export class Application implements Steps {
   /** Frees the CPU for the cases that are still running. */
   async tearDown(): Promise<void> {
     const live = [...this.#measurement.live].filter((name) => !this.#victims.includes(name));
-    await Promise.allSettled(live.map((instance) => this.#call('close', instance)));
+    await Promise.allSettled(
+      live.map((instance) =>
+        Promise.race([this.#call('close', instance), this.#hostOf(instance).exited]),
+      ),
+    );
     if (this.case.plan.victims !== undefined) this.#gateway?.stop();
   }
 
@@ -292,7 +296,8 @@ export class Application implements Steps {
     this.#step = `stopped ${instance}`;
     if (this.case.drain === undefined) this.#measurement.interrupt(instance);
     const { leaves } = this.case;
-    if (leaves === undefined) await this.#call('close', instance);
+    if (this.case.drain === 'sigterm') await this.#hostOf(instance).exited;
+    else if (leaves === undefined) await this.#call('close', instance);
     else await this.#call(leaves ? 'leave' : 'remain', instance);
     this.#measurement.remove(instance);
   }
@@ -420,21 +425,27 @@ export class Application implements Steps {
 
   /**
    * Returns an instance's JVM. `Headgate.drain` covers all of a group's instances in a JVM, so a batch
-   * that calls it separates the original instances. Their replacements are never drained.
+   * that calls it separates the original instances. SIGTERM ends a JVM, so an instance that gets it
+   * shares its JVM with no other group either. The replacements are never drained.
    */
   #hostOf(instance: string): Host {
     if (this.#victims.includes(instance)) return this.#victimHost;
+    if (this.#getsSigterm(instance)) return this.#testbed.host(`${this.id}-${instance}`);
     const isSeparate =
       this.case.plan.instances.includes(instance) &&
       this.#batch.applications.some((other) => other.case.drain === 'call');
     return isSeparate ? this.#testbed.host(`instance-${instance}`) : this.#testbed.host();
   }
 
+  #getsSigterm(instance: string): boolean {
+    return this.case.drain === 'sigterm' && this.case.plan.instances.includes(instance);
+  }
+
   #call(op: string, instance: string, args: object = {}): Promise<void> {
     return this.#hostOf(instance).call(op, { name: `${this.id}-${instance}`, ...args });
   }
 
-  #create(instance: string): Promise<void> {
+  async #create(instance: string): Promise<void> {
     const { coordinator, standbys, threads, exactlyOnce, isStatic, inMemory } = this.case;
     const name = `${this.id}-${instance}`;
     const config: Record<string, string | number> = {
@@ -464,7 +475,7 @@ export class Application implements Steps {
     this.#testbed.listeners.set(name, (event) => this.#measurement.record(instance, event));
     this.#measurement.live.add(instance);
     const topology = { inputs: this.#batch.inputs, inMemory, outputPartition: this.#index };
-    return this.#call('create', instance, {
+    await this.#call('create', instance, {
       ...topology,
       isStateless: this.case.isStateless,
       ...this.#seed,
@@ -472,6 +483,8 @@ export class Application implements Steps {
       repartitions: this.#repartitionTopics,
       config,
     });
+    if (this.#getsSigterm(instance))
+      await this.#call('drainOnSigterm', instance, { timeoutS: this.case.drainTimeoutS });
   }
 
   async #drain(instance: string): Promise<void> {
@@ -483,6 +496,9 @@ export class Application implements Steps {
     if (drain === 'call') {
       this.#measurement.note(`${instance} DRAIN`);
       await this.#call('drain', instance, { group: this.id, timeoutS: drainTimeoutS });
+    } else if (drain === 'sigterm') {
+      this.#measurement.note(`${instance} SIGTERM`);
+      await this.#hostOf(instance).terminate();
     } else {
       await this.#runCommand(instance, 'drain', process.execPath, [
         ...[this.#mainFile, 'groups', 'drain', this.id],

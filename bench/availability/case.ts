@@ -10,7 +10,7 @@ export type Coordinator = (typeof COORDINATORS)[number];
 /** The valid values of the modifiers that the benchmark interprets. */
 const MODIFIERS: Readonly<Record<string, RegExp>> = {
   direct: /^true$/,
-  drain: /^(true|active-only|call)$/,
+  drain: /^(true|active-only|call|sigterm)$/,
   timeout: /^[1-9]\d*$/,
   ready: /^\d+$/,
   standbys: /^[0-2]$/,
@@ -92,8 +92,8 @@ export type Case = {
   readonly valueBytes: number | undefined;
   readonly restoresAtFullSpeed: boolean;
   readonly isStateless: boolean;
-  readonly drain: 'true' | 'active-only' | 'call' | undefined;
-  /** The timeout of `Headgate.drain`, and in a Deployment also that of `groups drain`. */
+  readonly drain: 'true' | 'active-only' | 'call' | 'sigterm' | undefined;
+  /** The timeout of the Java library's drain, and in a Deployment also that of `groups drain`. */
   readonly drainTimeoutS: number;
   /** The example for the arm's mode. Kafka has no route for the gateway's probe, so it gets the direct one. */
   readonly example: ExampleDeployment;
@@ -186,7 +186,10 @@ export function parseCase(title: string): Case {
     throw invalid(
       'only the headgate arm has a drain, a release, direct mode and Headgate settings',
     );
-  if (drain === 'call' && !isDirect) throw invalid('drain=call needs direct=true');
+  if ((drain === 'call' || drain === 'sigterm') && !isDirect)
+    throw invalid(`drain=${drain} needs direct=true`);
+  if (drain === 'sigterm' && (!plan.isDeployment || 'leave' in own))
+    throw invalid('drain=sigterm runs only with the deployments, and without leave');
   if (drain === 'call' && !plan.isDeployment && !['rolling-restart', 'scale-in'].includes(scenario))
     throw invalid('drain=call runs only with rolling-restart, scale-in and the deployments');
   if ('ready' in own && !plan.isDeployment) throw invalid('only the deployments have ready');

@@ -5,7 +5,7 @@ import type { InstanceEvent } from './measurement.ts';
 export type HostEvent = InstanceEvent & { readonly name: string };
 type Reply = { readonly type: 'reply'; readonly id: number; readonly error?: string };
 
-/** SIGINT and SIGTERM from a terminal or `timeout` also reach the JVMs. */
+/** Besides `terminate`, SIGINT and SIGTERM from a terminal or `timeout` also reach the JVMs. */
 const EXIT_CODES_OF_INTERRUPTION = [130, 143];
 
 /** A JVM that runs Host.java. */
@@ -17,7 +17,7 @@ export class Host {
 
   constructor(name: string, child: ChildProcess, onEvent: (event: HostEvent) => void) {
     this.#child = child;
-    this.exited = new Promise((resolve) => child.once('exit', resolve));
+    this.exited = new Promise((resolve) => child.once('close', resolve));
     child.on('exit', (code, signal) => {
       if (this.#isKilled || EXIT_CODES_OF_INTERRUPTION.includes(code ?? 0)) return;
       throw new Error(`The JVM "${name}" exited with ${signal ?? code}. Use --keep for its log.`);
@@ -39,6 +39,13 @@ export class Host {
       this.#replies.push(({ error }) => (error ? reject(new Error(`${op}: ${error}`)) : resolve()));
       this.#child.stdin?.write(`${JSON.stringify({ id, op, ...args })}\n`);
     });
+  }
+
+  /** Sends SIGTERM, and resolves when the shutdown hooks start, which is after a drain. */
+  async terminate(): Promise<void> {
+    const shutdown = this.call('awaitShutdown', {});
+    this.#child.kill('SIGTERM');
+    await Promise.race([shutdown, this.exited]);
   }
 
   freeze(): void {

@@ -162,7 +162,7 @@ function operationOf({ scenario, standbys, drain }: Case): string {
   return [
     OPERATIONS[scenario],
     standbys > 0 && (standbys === 1 ? 'one standby' : `${standbys} standbys`),
-    drain && (drain === 'true' ? 'with a drain' : 'with a drain of active tasks'),
+    drain && (drain === 'active-only' ? 'with a drain of active tasks' : 'with a drain'),
   ]
     .filter(Boolean)
     .join(', ');

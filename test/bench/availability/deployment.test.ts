@@ -9,6 +9,7 @@ import type { Steps } from '../../../bench/availability/scenarios.ts';
 describe("the availability benchmark's Deployments", () => {
   for (const [arm, example, probe] of [
     ['headgate+direct=true+drain=call', DIRECT_EXAMPLE, 'running'],
+    ['headgate+direct=true+drain=sigterm', DIRECT_EXAMPLE, 'running'],
     ['headgate+drain=true', GATEWAY_EXAMPLE, 'joined'],
     ['kafka-classic', DIRECT_EXAMPLE, 'running'],
   ] as const) {
@@ -31,6 +32,11 @@ describe("the availability benchmark's Deployments", () => {
   it('reject modifiers that they could not apply', () => {
     expect(() => parseCase('surge:headgate+ready=6')).to.throw('only the deployments');
     expect(() => parseCase('large-deployment:headgate+subtopologies=3')).to.throw('the 40 tasks');
+    expect(() => parseCase('deployment:headgate+drain=sigterm')).to.throw('needs direct=true');
+    for (const title of ['rolling-restart:headgate', 'deployment:headgate+leave=true'])
+      expect(() => parseCase(`${title}+direct=true+drain=sigterm`)).to.throw(
+        'only with the deployments, and without leave',
+      );
   });
 
   it('refuse state for which the disk has no room', () => {
