@@ -96,13 +96,15 @@ const REPLACEMENT_OPERATIONS: readonly Operation[] = [
 
 /** The manual's two examples, without any tuning. */
 const DIRECT_RECIPE = 'headgate+direct=true+drain=call';
+/** The direct recipe with a JVM for each old instance, which two cores allow for only one group. */
+const SIGTERM_RECIPE = 'headgate+direct=true+drain=sigterm';
 const GATEWAY_RECIPE = 'headgate+drain=true';
 const withAndWithoutStandby = (arm: string) => [arm, `${arm}+standbys=1`];
 
 const largeDeploymentCases = withAndWithoutStandby(`large-deployment:${DIRECT_RECIPE}`);
 
 /** 4.8 GB of values under 12,000 records per second. The labels give each arm a batch of its own. */
-const realStateCases = [DIRECT_RECIPE, CLASSIC.tuned].map(
+const realStateCases = [SIGTERM_RECIPE, CLASSIC.tuned].map(
   (arm, index) =>
     `deployment:${arm}+records=2000000+values=200+restore=full+bulk=1000+rate=10#${index + 1}`,
 );
@@ -200,14 +202,11 @@ const STANDBY_OPERATIONS: readonly Operation[] = [
  */
 const KEPT_DISK = 'commit.interval.ms=250';
 
-/** The last release that waits for a large task without a caught-up standby, whatever the configs. */
-const WAITING_RELEASE = '23163e9f';
-
-/** Instances that keep returning with their disks, for which an early removal may not pay. */
-const returnCases = modified(
-  [...FAILURE_ARMS, `${TAKEOVER_RECIPE}+release=${WAITING_RELEASE}`],
-  REAL_VALUES,
-).flatMap((arm) => [
+/**
+ * Instances that keep returning with their disks, for which an early removal may not pay. The third
+ * arm requires standbys and has none, so it waits for the instance.
+ */
+const returnCases = modified([...FAILURE_ARMS, HEADGATE.tuned], REAL_VALUES).flatMap((arm) => [
   `repeated-freezes:${arm}`,
   `crash-loop:${arm}+${KEPT_DISK}`,
   `rolling-restart:${arm}+leave=false`,
@@ -319,7 +318,8 @@ const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
   standbys: TAKEOVER_DEFAULTS,
   'no-standbys': { rest: 15, cap: 130, concurrency: 48 },
   'host-failure': { rest: 15, cap: 100, concurrency: 56 },
-  returns: { rest: 15, cap: 200, concurrency: 48 },
+  // More than two batches at a time delay the start of an instance and the closing of its stores.
+  returns: { rest: 15, cap: 200, concurrency: 24 },
   handover: { rest: 5, records: 20_000, concurrency: 40 },
   crash: { rest: 5, records: 20_000 },
 };

@@ -56,13 +56,16 @@ export class Deployment {
   /** The logs of everything that has started, apart from the brokers. */
   readonly logs = new Map<string, { readonly log: readonly string[] }>();
   readonly #loss: Loss;
+  readonly #sessionMs: number | undefined;
   readonly #cleanUps: (() => unknown)[] = [];
   #secure: SecureCluster | undefined;
   #layout!: Layout;
   #lostShards: readonly number[] = [];
 
-  constructor(loss: Loss) {
+  /** @param sessionMs The `ha.session.timeout.ms` of the Headgate instances, if not the default. */
+  constructor(loss: Loss, sessionMs?: number) {
     this.#loss = loss;
+    this.#sessionMs = sessionMs;
   }
 
   async startKafka(hasSasl: boolean): Promise<void> {
@@ -87,6 +90,7 @@ export class Deployment {
       `ha.name=${haName}`,
       'ha.peer.secret=a-secret-for-this-benchmark',
       `offsets.topic.num.partitions=${SHARDS}`,
+      ...(this.#sessionMs === undefined ? [] : [`ha.session.timeout.ms=${this.#sessionMs}`]),
     ];
     const flags = [
       '--upstream',

@@ -33,6 +33,7 @@ const options = {
   lose: choiceOption(LOSSES, 'zone', 'what freezes'),
   arms: textListOption('the set-ups to compare', 'comma-separated arms'),
   groups: countOption(3, 'groups for each arm', 9),
+  'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000),
   sasl: flagOption('use SASL and ACLs'),
   cap: secondsOption(80, 'the longest observation'),
   keep: textOption('where to save the results, journals and logs', 'a directory'),
@@ -57,7 +58,7 @@ await runBench('dist/bench/availability/zones/run.js', { options, notes }, async
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => interruption.abort());
 
-  const deployment = new Deployment(lose);
+  const deployment = new Deployment(lose, flags['session-ms']);
   try {
     logProgress('Starting the brokers');
     await deployment.startKafka(flags.sasl);
