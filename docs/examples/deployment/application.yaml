@@ -34,7 +34,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app: orders }
-          # The old pods of a rollout are about to go, so they must not count.
+          # The old pods of a rollout are about to go, so they must not count. This needs Kubernetes 1.27.
           matchLabelKeys: [pod-template-hash]
       securityContext:
         runAsNonRoot: true
