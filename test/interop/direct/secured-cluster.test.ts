@@ -1,4 +1,4 @@
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,11 +20,13 @@ import {
   STORE_ACLS,
   startSecureCluster,
 } from '../../support/kafka/secure-cluster.ts';
+import { projectRoot } from '../../support/oracle.ts';
 import { requireKafka, skipOrFail } from '../../support/prerequisites.ts';
 import { EOS, OUTAGE_MS, survives } from './scenarios.ts';
 
 const ID = 'secured';
 const REPLICATED_ID = 'replicated';
+const RESTORING_ID = 'restoring';
 const OPTIONS = { config: { ...EOS.config, 'replication.factor': 3 } };
 const CRASHES = 2;
 /** Within this time, each member has told Headgate that it holds an identity. */
@@ -43,7 +45,8 @@ extended(() => {
       secure = await startSecureCluster(KAFKA_VERSION, {}, 3);
       cleanUps.push(() => secure.stop());
       await secure.addAcls('headgate', [...GATEWAY_ACLS, ...STORE_ACLS]);
-      for (const id of [ID, REPLICATED_ID]) await secure.addAcls('alice', applicationAcls(id, []));
+      for (const id of [ID, REPLICATED_ID, RESTORING_ID])
+        await secure.addAcls('alice', applicationAcls(id, []));
       await secure.certify('untrusted', 30, 'other-ca');
       const brokers = secure.secureBootstrap;
       const folder = mkdtempSync(join(tmpdir(), 'headgate-direct-'));
@@ -110,6 +113,36 @@ extended(() => {
       } finally {
         await app.stop().finally(() => instances.destroy());
       }
+    });
+
+    it("restores state as the manual's second user, which needs only READ on the changelogs", async () => {
+      const manual = readFileSync(join(projectRoot, 'docs/placement.md'), 'utf8');
+      const [, key = '', module, options] =
+        /^(restore\.consumer\.sasl\S+)=(.*)\\\n(.*)$/m.exec(manual) ?? expect.fail();
+      const login = `${module}${options}`
+        .replace('orders-restore', 'bob')
+        .replace('...', 'bob-secret');
+      const headgate = await MeteredGateway.open(cluster.folder, secure.gatewayFlags);
+      cleanUps.push(() => headgate.close());
+      const config = { ...OPTIONS.config, [key]: login };
+      const app = new DirectApplication(RESTORING_ID, cluster, headgate, OPTIONS);
+      await app.run('a');
+
+      await app.start('unauthorized', { config });
+      const failure = await cluster.client.waitFor('a failure', () => app.events('uncaught')[0]);
+      expect(failure).to.include({ class: 'TopicAuthorizationException' });
+      await app.close('unauthorized');
+
+      await secure.addAcls('bob', [['READ', 'TOPIC', `${RESTORING_ID}-*`]]);
+      await app.start('b', { config });
+      await app.settled(2);
+      await app.close('a');
+      await app.settled(1);
+      await app.progresses();
+      await app.expectExactOutput();
+      expect(app.events('uncaught')).to.deep.equal([failure]);
+      await app.stop();
+      await headgate.kill();
     });
 
     // This test stops a broker for good, so it comes last.
