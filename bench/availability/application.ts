@@ -430,7 +430,9 @@ export class Application implements Steps {
    */
   #hostOf(instance: string): Host {
     if (this.#victims.includes(instance)) return this.#victimHost;
-    if (this.#getsSigterm(instance)) return this.#testbed.host(`${this.id}-${instance}`);
+    // These instances need the optimizing compiler, which those of Kafka have in the shared JVM.
+    if (this.#getsSigterm(instance))
+      return this.#testbed.host(`${this.id}-${instance}`, undefined, true);
     const isSeparate =
       this.case.plan.instances.includes(instance) &&
       this.#batch.applications.some((other) => other.case.drain === 'call');

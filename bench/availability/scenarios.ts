@@ -43,7 +43,7 @@ const RESTART_S = 5;
 const READY_S = 15;
 /**
  * A third of the default heartbeat interval. The other instances hear of a stop at their next
- * heartbeat, so stops at equal distances would all be lucky or all be unlucky.
+ * heartbeat, so stops that are a whole number of intervals apart would all be lucky or all unlucky.
  */
 const STAGGER_S = 5 / 3;
 /** With a 30 s load window, there is time for two swaps and then two windows without a move. */
@@ -135,8 +135,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'rolling-restart': {
     instances: THREE,
     async act(steps) {
-      for (const [index, name] of THREE.entries()) {
-        if (index > 0) await steps.wait(READY_S + index * STAGGER_S);
+      for (const name of THREE) {
+        if (name !== 'a') await steps.wait(READY_S + STAGGER_S);
         await steps.stop(name);
         await steps.wait(DOWN_S);
         await steps.start(name);

@@ -145,15 +145,6 @@ const deploymentCases = [
 
 const atDefaultRate = (scenario: string, arm: string): string => `${scenario}:${arm}`;
 
-/** Returns three groups of each arm for a failure, and one for a rolling restart, which has three stops. */
-function threeEvents(operations: readonly Operation[]): string[] {
-  return operations.flatMap(([scenario, arms]) =>
-    scenario === 'rolling-restart'
-      ? arms.map((arm) => `${scenario}:${arm}#1`)
-      : threeRounds([[scenario, arms]], atDefaultRate),
-  );
-}
-
 /** The manual's command for faster takeovers: a standby, the timeout, and no standby required. */
 const TAKEOVER_RECIPE = [
   HEADGATE.tuned,
@@ -282,9 +273,9 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   'large-deployments': largeDeploymentCases,
   'real-state': realStateCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
-  standbys: threeEvents(STANDBY_OPERATIONS),
+  standbys: threeRounds(STANDBY_OPERATIONS, atDefaultRate),
   'no-standbys': threeRounds(NO_STANDBY_OPERATIONS, atDefaultRate),
-  stateless: threeEvents(STATELESS_OPERATIONS),
+  stateless: threeRounds(STATELESS_OPERATIONS, atDefaultRate),
   'host-failure': threeRounds([['large-host-failure', FAILURE_ARMS]], atDefaultRate),
   returns: [...returnCases, `rolling-restart:${CLASSIC.tuned}+${REAL_VALUES}`],
   headline: [
@@ -318,7 +309,7 @@ const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
   standbys: TAKEOVER_DEFAULTS,
   'no-standbys': { rest: 15, cap: 130, concurrency: 48 },
   'host-failure': { rest: 15, cap: 100, concurrency: 56 },
-  // More than two batches at a time delay the start of an instance and the closing of its stores.
+  // Two batches run at a time, because further setups would delay each start of an instance.
   returns: { rest: 15, cap: 200, concurrency: 24 },
   handover: { rest: 5, records: 20_000, concurrency: 40 },
   crash: { rest: 5, records: 20_000 },

@@ -27,7 +27,7 @@ const JAVA_SOURCES = [
   'random/DeferredOperators.java',
 ];
 const POLL_INTERVAL_MS = 200;
-/** The broker and the shared JVM run long enough to gain from the optimizing compiler. */
+/** These flags keep the optimizing compiler, for the broker and the JVMs that run long enough to gain from it. */
 const LONG_LIVED_JVM = [
   '-XX:+UseSerialGC',
   '-Xmn128m',
@@ -146,11 +146,11 @@ export class Testbed {
   }
 
   /** Returns the JVM with this name, and starts it if necessary. */
-  host(name = 'shared', clientVersion = KAFKA_VERSION): Host {
+  host(name = 'shared', clientVersion = KAFKA_VERSION, isLongLived = name === 'shared'): Host {
     const running = this.#hosts.get(name);
     if (running !== undefined) return running;
     const log = `jvm-${name}`;
-    const compiler = name === 'shared' ? this.#longLivedJvm : SHORT_LIVED_JVM;
+    const compiler = isLongLived ? this.#longLivedJvm : SHORT_LIVED_JVM;
     const flags = [
       ...compiler,
       // The default young generation of this heap takes seconds to collect, which pauses every task.

@@ -33,7 +33,7 @@ const options = {
   lose: choiceOption(LOSSES, 'zone', 'what freezes'),
   arms: textListOption('the set-ups to compare', 'comma-separated arms'),
   groups: countOption(3, 'groups for each arm', 9),
-  'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000),
+  'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000, 6_000),
   sasl: flagOption('use SASL and ACLs'),
   cap: secondsOption(80, 'the longest observation'),
   keep: textOption('where to save the results, journals and logs', 'a directory'),
