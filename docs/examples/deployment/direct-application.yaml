@@ -64,6 +64,7 @@ spec:
             periodSeconds: 2
             # A restart would not help a process that is restoring state or waiting for Headgate.
             failureThreshold: 1000000
+          # Request the CPU that processing needs, because a new pod on the same node restores at full speed.
           resources:
             requests: { cpu: 100m, memory: 512Mi }
           securityContext:
