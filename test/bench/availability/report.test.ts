@@ -170,7 +170,7 @@ describe('the availability report', () => {
     ]);
   });
 
-  it('keeps stateless, small and busy applications apart, with three groups for a failure', () => {
+  it('keeps stateless, small and busy applications apart, with three groups for each arm', () => {
     const groups = ['standbys', 'stateless', 'no-standbys']
       .flatMap(comparisonsIn)
       .map(({ operation, variant, arms }) => [
@@ -181,11 +181,11 @@ describe('the availability report', () => {
     expect(groups).to.deep.equal([
       ['Crash', '20,000 records of state per task', 3, 3],
       ['Frozen process', '20,000 records of state per task', 3, 3],
-      ['Rolling restart', '20,000 records of state per task, 10 records per second', 1, 1],
+      ['Rolling restart', '20,000 records of state per task, 10 records per second', 3, 3],
       ['Frozen process', '20,000 records of state per task, 400 bulk records per second', 3, 3],
       ['Crash', 'stateless', 3, 3],
       ['Frozen process', 'stateless', 3, 3],
-      ['Rolling restart', 'stateless, 10 records per second', 1, 1, 1],
+      ['Rolling restart', 'stateless, 10 records per second', 3, 3, 3],
       ['Crash', '', 3, 3, 3],
       ['Frozen process and its replacement', '', 3, 3],
       ['Crash', '20,000 records of state per task, compacted to 10 keys', 3, 3, 3],
