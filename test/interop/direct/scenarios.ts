@@ -329,6 +329,12 @@ export const LONG_CUT_OFFS: readonly Scenario[] = [
     'main.consumer.default.api.timeout.ms': 5_000,
     'task.timeout.ms': 0,
   }),
+  // No retry can tell the commit of the deadline, because the commit times out first.
+  stopsBacklog('backlog-backoff', 'a commit that times out at the deadline', {
+    'main.consumer.default.api.timeout.ms': 4_000,
+    'main.consumer.retry.backoff.ms': 4_500,
+    'main.consumer.retry.backoff.max.ms': 4_500,
+  }),
   rejoinsLate('late-eos', 'an exactly-once application', { config: EXACTLY_ONCE }),
   rejoinsLate('late-alos', 'an at-least-once application', {}),
   rejoinsLate('late-ticks', 'an exactly-once punctuator', { config: EXACTLY_ONCE, shape: 'ticks' }),

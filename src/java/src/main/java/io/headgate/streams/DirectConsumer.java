@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
@@ -121,8 +122,9 @@ public final class DirectConsumer extends ConsumerWrapper {
   }
 
   /**
-   * A held member waits in its commit until the deadline. After a timeout, the thread would write
-   * again, and {@code task.timeout.ms} could end it.
+   * A held member waits in its commit until the deadline. Outside the group, the commit fails even
+   * if it times out before the router can refuse it. After a timeout, the thread would write again,
+   * and {@code task.timeout.ms} could end it.
    */
   @Override
   public void commitSync(Map<TopicPartition, OffsetAndMetadata> offsets) {
@@ -132,7 +134,12 @@ public final class DirectConsumer extends ConsumerWrapper {
         member.activity.record();
         return;
       } catch (TimeoutException e) {
-        if (member.state() != Member.State.HELD) throw e;
+        Member.State state = member.state();
+        if (!state.isInGroup()) {
+          throw new CommitFailedException(
+              "The commit timed out, and this thread is no longer a member of its group.");
+        }
+        if (state != Member.State.HELD) throw e;
       }
     }
   }
