@@ -123,8 +123,8 @@ public final class DirectConsumer extends ConsumerWrapper {
 
   /**
    * A held member waits in its commit until the deadline. Outside the group, the commit fails even
-   * if it times out before the router can refuse it. After a timeout, the thread would write again,
-   * and {@code task.timeout.ms} could end it.
+   * if it times out before the router can refuse it. If Kafka Streams received the timeout, the
+   * thread would write again, and {@code task.timeout.ms} could end it.
    */
   @Override
   public void commitSync(Map<TopicPartition, OffsetAndMetadata> offsets) {
@@ -136,8 +136,11 @@ public final class DirectConsumer extends ConsumerWrapper {
       } catch (TimeoutException e) {
         Member.State state = member.state();
         if (!state.isInGroup()) {
-          throw new CommitFailedException(
-              "The commit timed out, and this thread is no longer a member of its group.");
+          CommitFailedException failure =
+              new CommitFailedException(
+                  "The commit timed out, and this thread has left its group or may have been removed.");
+          failure.initCause(e);
+          throw failure;
         }
         if (state != Member.State.HELD) throw e;
       }
