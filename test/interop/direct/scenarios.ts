@@ -329,7 +329,7 @@ export const LONG_CUT_OFFS: readonly Scenario[] = [
     'main.consumer.default.api.timeout.ms': 5_000,
     'task.timeout.ms': 0,
   }),
-  // No retry can tell the commit of the deadline, because the commit times out first.
+  // The backoff exceeds the timeout, so the commit times out before the library can refuse a retry.
   stopsBacklog('backlog-backoff', 'a commit that times out at the deadline', {
     'main.consumer.default.api.timeout.ms': 4_000,
     'main.consumer.retry.backoff.ms': 4_500,
