@@ -359,7 +359,8 @@ export interface ReachabilityPort {
   clusterReachedForMs(): number;
   /**
    * Returns what may have silenced a live member of the group within the last `periodMs`, as a clause
-   * that follows "since". The caller must also check {@link msSinceAnyBrokerDown}.
+   * that follows "since". The caller must also check {@link msSinceAllBrokersDown} and
+   * {@link msSinceAnyBrokerDown}.
    */
   findDisturbance(groupId: string, periodMs: number): string | undefined;
 }

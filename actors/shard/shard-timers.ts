@@ -115,6 +115,7 @@ export function reachabilityOf(
   return {
     silenceMs: (memberId) => timers.elapsedMs(sessionKey(groupId, memberId)) ?? 0,
     msSinceAnyBrokerDown: reachability?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
+    msSinceAllBrokersDown: reachability?.msSinceAllBrokersDown() ?? Number.POSITIVE_INFINITY,
     clusterReachedForMs: reachability?.clusterReachedForMs() ?? Number.POSITIVE_INFINITY,
     findDisturbance: (periodMs) => reachability?.findDisturbance(groupId, periodMs),
   };

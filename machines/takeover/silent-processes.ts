@@ -186,7 +186,10 @@ function disturbanceSinceLastCheck(
   if (isMigrating(group)) return 'the group was migrating';
   if (checkAtMs - context.nowMs > DISTURBING_DELAY_MS) return STALL;
   const periodMs = Math.max(context.nowMs, checkAtMs) - checkedAtMs + OVERLAP_MS;
-  if (reachability.msSinceAnyBrokerDown <= periodMs) return 'a broker was unreachable';
+  const { msSinceAllBrokersDown = Number.POSITIVE_INFINITY, msSinceAnyBrokerDown } = reachability;
+  // An outage of all brokers is named first, because it also marks each broker as unreachable.
+  if (msSinceAllBrokersDown <= periodMs) return 'no broker was reachable';
+  if (msSinceAnyBrokerDown <= periodMs) return 'a broker was unreachable';
   if ((context.ownDelayMs?.(periodMs) ?? 0) > DISTURBING_DELAY_MS)
     return 'Headgate kept its clients waiting';
   return (

@@ -10,14 +10,12 @@
  *
  * 1. Headgate's own login to a broker is failing. The cause, such as a failed identity provider, may
  *    also keep clients from logging in, although established connections still work.
- * 2. No broker was reachable. This includes a poll that has been unanswered for 10 s, even if no broker
- *    has been marked as unreachable yet.
- * 3. Another instance that relays requests to this one is silent or has disconnected. The heartbeats of
+ * 2. Another instance that relays requests to this one is silent or has disconnected. The heartbeats of
  *    its clients may be stuck there.
- * 4. A re-authentication has waited for 1 s, on this instance or on another. A client sends nothing
+ * 3. A re-authentication has waited for 1 s, on this instance or on another. A client sends nothing
  *    else on that connection meanwhile. A login names no group, so this is a disturbance for all
  *    groups.
- * 5. A request of the group was slow, was throttled, or made its client look up the coordinator.
+ * 4. A request of the group was slow, was throttled, or made its client look up the coordinator.
  *    `src/gateway/disturbances.ts` watches for these.
  *
  * Three more methods return a duration, which each caller compares with its own threshold:
@@ -27,7 +25,8 @@
  *   takeovers, and the removal of a process whose connections have closed. Sessions still expire,
  *   because a broker can be down for days.
  * - `msSinceAllBrokersDown`: without any broker, a client can neither log in nor find its coordinator.
- *   An outage of all brokers therefore also defers session and rebalance timeouts.
+ *   An outage of all brokers therefore suspends takeovers, and also defers session and rebalance timeouts.
+ *   A poll that has been unanswered for 10 s counts, even if no broker is marked as unreachable.
  * - `clusterReachedForMs`: after a start of this instance or an outage of all brokers, clients return slowly
  *   and may write nothing meanwhile. For one session timeout, the changelogs are therefore no evidence.
  *
@@ -53,14 +52,12 @@ type Sources = {
 
 export function createReachability(sources: Sources): ReachabilityPort {
   const { gateway, slowLogins, remoteClients, disturbances } = sources;
-  const msSinceAllBrokersDown = () => gateway?.msSinceAllBrokersDown() ?? Number.POSITIVE_INFINITY;
   return {
-    msSinceAllBrokersDown,
+    msSinceAllBrokersDown: () => gateway?.msSinceAllBrokersDown() ?? Number.POSITIVE_INFINITY,
     msSinceAnyBrokerDown: () => gateway?.msSinceAnyBrokerDown() ?? Number.POSITIVE_INFINITY,
     clusterReachedForMs: () => gateway?.clusterReachedForMs() ?? Number.POSITIVE_INFINITY,
     findDisturbance(groupId, periodMs) {
       if (gateway?.logins().isFailing) return 'a login to the cluster failed';
-      if (msSinceAllBrokersDown() <= periodMs) return 'no broker was reachable';
       const remote = remoteClients();
       if (remote?.hasSilentPeer(periodMs)) return 'another Headgate instance fell silent';
       if (slowLogins?.within(periodMs) || remote?.hasSlowLogin(periodMs))

@@ -271,7 +271,12 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
   });
 
   describe('and returns 7 s after the others, stays after', () => {
-    type Environment = { outageEndMs: number; pauses: Stalls; throttleEndMs: number };
+    type Environment = {
+      outageEndMs: number;
+      fullOutageEndMs: number;
+      pauses: Stalls;
+      throttleEndMs: number;
+    };
     const disturbances: Record<string, [string, (group: Group, env: Environment) => unknown]> = {
       'a silence of most processes': [
         'most processes were overdue',
@@ -300,6 +305,13 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
       'an outage of a broker': [
         'a broker was unreachable',
         ({ clock }, env) => (env.outageEndMs = clock.monotonicMs()),
+      ],
+      'an outage of all brokers, which is an outage of each broker too': [
+        'no broker was reachable',
+        ({ clock }, env) => {
+          env.outageEndMs = clock.monotonicMs();
+          env.fullOutageEndMs = clock.monotonicMs();
+        },
       ],
       'a disturbance that the server reports': [
         'a broker throttled the group',
@@ -333,6 +345,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
         const clock = new StallingClock();
         const env: Environment = {
           outageEndMs: -1e9,
+          fullOutageEndMs: -1e9,
           pauses: new Stalls(clock),
           throttleEndMs: -1e9,
         };
@@ -341,6 +354,7 @@ describe('a process that falls silent in a group with a takeover timeout', () =>
           overrides: {
             pauses: env.pauses,
             reachability: fakeReachability({
+              msSinceAllBrokersDown: () => clock.monotonicMs() - env.fullOutageEndMs,
               msSinceAnyBrokerDown: () => clock.monotonicMs() - env.outageEndMs,
               findDisturbance: (_groupId, periodMs) =>
                 clock.monotonicMs() - env.throttleEndMs <= periodMs ? since : undefined,
