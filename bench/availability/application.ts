@@ -16,6 +16,8 @@ import { INITIAL_DELAY_MS, type Testbed, type TestbedOptions } from './testbed.t
 const SETUP_TIMEOUT_MS = 180_000;
 /** The setup restores real values, and gets further time to do so at this rate. */
 const SETUP_BYTES_PER_MS = 10_000;
+/** The initial delay grows with the group, because ten JVMs on two cores start more than 5 s apart. */
+const INITIAL_DELAY_MS_PER_INSTANCE = 1_500;
 const SETTLED_MS = 15_000;
 /** This outlasts the session of a classic member that has not left. */
 const CLASSIC_QUIET_MS = 60_000;
@@ -131,7 +133,10 @@ export class Application implements Steps {
     for (const name of this.#repartitionTopics) await host.call('topic', { name, partitions });
     const config = {
       'streams.num.standby.replicas': standbys,
-      'streams.initial.rebalance.delay.ms': INITIAL_DELAY_MS,
+      'streams.initial.rebalance.delay.ms': Math.max(
+        INITIAL_DELAY_MS,
+        INITIAL_DELAY_MS_PER_INSTANCE * plan.instances.length,
+      ),
       ...groupConfig,
     };
     if (coordinator !== 'kafka-classic')
