@@ -16,7 +16,7 @@ import { INITIAL_DELAY_MS, type Testbed, type TestbedOptions } from './testbed.t
 const SETUP_TIMEOUT_MS = 180_000;
 /** The setup restores real values, and gets further time to do so at this rate. */
 const SETUP_BYTES_PER_MS = 10_000;
-/** The initial delay grows with the group, because ten JVMs on two cores start more than 5 s apart. */
+/** The initial delay grows with the group, because ten JVMs on two cores can start more than 5 s apart. */
 const INITIAL_DELAY_MS_PER_INSTANCE = 1_500;
 const SETTLED_MS = 15_000;
 /** This outlasts the session of a classic member that has not left. */

@@ -187,7 +187,8 @@ function disturbanceSinceLastCheck(
   if (checkAtMs - context.nowMs > DISTURBING_DELAY_MS) return STALL;
   const periodMs = Math.max(context.nowMs, checkAtMs) - checkedAtMs + OVERLAP_MS;
   const { msSinceAllBrokersDown = Number.POSITIVE_INFINITY, msSinceAnyBrokerDown } = reachability;
-  // An outage of all brokers is named first, because it also marks each broker as unreachable.
+  // An outage of all brokers is checked first. A slow request may or may not have marked a single
+  // broker as unreachable too, and the reason must not depend on that.
   if (msSinceAllBrokersDown <= periodMs) return 'no broker was reachable';
   if (msSinceAnyBrokerDown <= periodMs) return 'a broker was unreachable';
   if ((context.ownDelayMs?.(periodMs) ?? 0) > DISTURBING_DELAY_MS)
