@@ -107,10 +107,7 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
     waitForText(`/groups/${group}/state`, '"targetFigures":{');
 
   if (mode === 'standalone') {
-    const configs = [{ name: 'cleanup.policy', value: 'compact' }];
-    const topic = { numPartitions: 4, replicationFactor: 1, configs };
-    const topics = ['input', 'changelog'].map((name) => ({ name, ...topic }));
-    await client.call('CreateTopics', 7, { topics });
+    await createTopics(server);
     await configure(server, 'topic', 'input', { 'retention.ms': 12345 });
   }
   await configure(server, 'broker', '', { 'group.streams.assignment.interval.ms': 0 });
@@ -178,6 +175,14 @@ export async function runScenario(server: Server, mode: Mode, { failAssignor = t
   await waitForText('/groups/expired/journal', '"session expired"');
   states.push(await get('/groups/expired/state'));
   return { states, problems };
+}
+
+/** Creates the topics of {@link topology} in a standalone server, unless they exist. */
+export async function createTopics({ client }: Server): Promise<void> {
+  const configs = [{ name: 'cleanup.policy', value: 'compact' }];
+  const topic = { numPartitions: 4, replicationFactor: 1, configs };
+  const topics = ['input', 'changelog'].map((name) => ({ name, ...topic }));
+  await client.call('CreateTopics', 7, { topics });
 }
 
 /** Returns a function that sends a heartbeat acknowledging the member's latest assignment. */

@@ -11,6 +11,7 @@ import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import {
   isSince,
   OPTIONAL_STANDBY_RELEASE,
+  REFUSED_DRAIN_RELEASE,
   type Release,
   TAKEOVER_RELEASE,
   TIMELINE_RELEASE,
@@ -25,6 +26,7 @@ import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
 import { collect, FIRST_RELEASE, fixture, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
 import { readUnfinishedDrain, storeUnfinishedDrain } from './stored-drain.ts';
 import { readPauses } from './stored-pauses.ts';
+import { readRestorations, storeRestorations } from './stored-restorations.ts';
 import { readTakeover, storeTakeover, WITH_STANDBY, WITHOUT_STANDBY } from './stored-takeover.ts';
 
 /** LevelDB's diagnostic log is excluded because it can contain local paths. */
@@ -113,23 +115,25 @@ export function probeBackup(build: Build, release: Release) {
 /** Lets a build write the stores, the backup and the users file that the probes read. */
 export async function recordStoredData(build: Build, release: Release): Promise<void> {
   const recorded = (name: string) => fixture(release, name);
+  const fillStore = async (settings: Settings, mode: Mode, backup?: string) => {
+    // The restorations need a restart, which must not disturb the other groups.
+    if (isSince(release, REFUSED_DRAIN_RELEASE)) await storeRestorations(build, settings, mode);
+    await build.serve(settings, async (server) => {
+      await storeAllData(server, mode, release);
+      if (backup) await build.run(['store', 'backup', backup, `--admin=${server.admin}`]);
+    });
+  };
   await rm(recorded('standalone.backup'), { force: true });
   await withDeployment('standalone', async (settings, dataDir) => {
-    await build.serve(settings, async (server) => {
-      await storeAllData(server, 'standalone', release);
-      const admin = `--admin=${server.admin}`;
-      await build.run(['store', 'backup', recorded('standalone.backup'), admin]);
-    });
+    await fillStore(settings, 'standalone', recorded('standalone.backup'));
     await copyStore(dataDir, recorded('standalone'));
   });
   await withGateway(async (settings, dataDir) => {
-    await build.serve(settings, (server) => storeAllData(server, 'gateway', release));
+    await fillStore(settings, 'gateway');
     await copyStore(dataDir, recorded('gateway'));
   });
   await withGateway(async (settings, _, kafka) => {
-    await build.serve({ ...settings, ...KAFKA_STORE }, (server) =>
-      storeAllData(server, 'gateway', release),
-    );
+    await fillStore({ ...settings, ...KAFKA_STORE }, 'gateway');
     await saveTopics(kafka, release);
   });
   if (release !== 'ee3d0091') return;
@@ -206,6 +210,9 @@ async function readAllData(server: Server, mode: Mode, release: Release) {
     }),
     ...(isSince(release, TIMELINE_RELEASE) && {
       timeline: await readPauses(server, WITHOUT_STANDBY.groupId),
+    }),
+    ...(isSince(release, REFUSED_DRAIN_RELEASE) && {
+      restorations: await readRestorations(server),
     }),
   };
   if (mode === 'standalone') return data;

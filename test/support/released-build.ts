@@ -18,6 +18,7 @@ const COMMITS = {
   ac2a8417: 'ac2a8417b4f8d6268b54a1e847ac9482b2fc7ea4',
   '23163e9f': '23163e9f3ef8d4daccb2267f32d5ad681f9980d7',
   '281fcec5': '281fcec54f8364f4d58b8d2a68ddd495812fc783',
+  e852b251: 'e852b251725df02cbae4a16fff95909567fb605a',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
@@ -34,6 +35,8 @@ export const TAKEOVER_RELEASE: Release = 'ac2a8417';
 export const OPTIONAL_STANDBY_RELEASE: Release = '23163e9f';
 /** Version 0.8.0, the first release that stores the pauses of single tasks. */
 export const TIMELINE_RELEASE: Release = '281fcec5';
+/** Version 0.9.0, the first release that stores the marks of refused drains and the progress of a pause. */
+export const REFUSED_DRAIN_RELEASE: Release = 'e852b251';
 /** The releases with direct mode and the Java library, oldest first. */
 export const DIRECT_RELEASES: readonly Release[] = [
   DIRECT_RELEASE,
@@ -42,6 +45,7 @@ export const DIRECT_RELEASES: readonly Release[] = [
   TAKEOVER_RELEASE,
   OPTIONAL_STANDBY_RELEASE,
   TIMELINE_RELEASE,
+  REFUSED_DRAIN_RELEASE,
 ];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
 export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];
