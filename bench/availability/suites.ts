@@ -3,7 +3,7 @@
 import { OPTIONAL_STANDBY, SHORT_HANDOVERS } from './case.ts';
 
 const HEADGATE_GROUPS = 3;
-const LAST_RELEASE = '281fcec5';
+const LAST_RELEASE = 'e852b251';
 
 type Row = {
   readonly scenario: string;
