@@ -98,6 +98,8 @@ export class Cluster {
   /** When a task's replica was last taken for caught up without an end offset. */
   readonly idleAtMs = new Map<number, number>();
   loadedAtMs = 0;
+  /** The number of heartbeats that the coordinator has received. */
+  heartbeatCount = 0;
   /** The last time at which a disturbance showed, other than the silence of most processes. */
   disturbedAtMs = 0;
   /** Is called with the threads that a check for silent processes has just removed. */
@@ -247,7 +249,10 @@ export class Cluster {
   addThread(process: Process): void {
     const joinAtMs = this.nowMs + this.#random.between(0, 1) * TICK_MS;
     const memberId = `${process.name}-m${++this.#ids}`;
-    const thread = new StreamThread(process, memberId, this.scenario, joinAtMs);
+    // Each thread has a pace of its own, so that the threads do not poll in step.
+    const { pollIntervalMaxMs: maxMs = 0 } = this.scenario;
+    const pollIntervalMs = maxMs === 0 ? 0 : this.#random.between(0.75 * maxMs, maxMs);
+    const thread = new StreamThread(process, memberId, this.scenario, joinAtMs, pollIntervalMs);
     thread.connectionId = ++this.#ids;
     process.threads.push(thread);
     this.threads.set(memberId, thread);
@@ -403,7 +408,7 @@ export class Cluster {
         if (isDown) thread.faultyAtMs = nowMs;
         if (nowMs < frozenUntilMs) continue;
         const { owned } = thread;
-        thread.reconcile(nowMs);
+        thread.poll(nowMs);
         if (thread.owned !== owned) this.note(describeTasks(thread));
         this.#process(thread);
         thread.restore(this.changelogs, nowMs);
@@ -530,6 +535,7 @@ export class Cluster {
   #send(thread: StreamThread, request: HeartbeatRequest, client: Client): Outcome {
     const { memberId } = thread;
     thread.arrivedAtMs = this.nowMs;
+    this.heartbeatCount++;
     this.#predecessors.delete(memberId);
     const before = this.group?.members.get(memberId)?.assigned.active;
     const outcome = this.#record(this.coordinator.heartbeat(request, client));

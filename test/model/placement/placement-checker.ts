@@ -244,7 +244,11 @@ export class PlacementChecker {
     const owners = held.filter(({ open }) => open.role === 'active');
     if (held.some(({ process }, i) => held.findIndex((copy) => copy.process === process) !== i))
       fail(task, 'has two copies on one process');
-    if (this.#persists(watch, 'unowned', owners.length === 0)) fail(task, 'stays without an owner');
+    // During a backlog, the receiver opens the task in its next poll, or in the one after that if
+    // it has yet to apply an earlier assignment.
+    const handoverMs = HANDOVER_MS + 2 * (this.#cluster.scenario.pollIntervalMaxMs ?? 0);
+    if (this.#persists(watch, 'unowned', owners.length === 0, handoverMs))
+      fail(task, 'stays without an owner');
     return owners[0];
   }
 
@@ -391,13 +395,18 @@ export class PlacementChecker {
   }
 
   /** Whether a condition has held for longer than a handover while all members were running. */
-  #persists({ sinceMs }: Watch, condition: string, holds: boolean): boolean {
+  #persists(
+    { sinceMs }: Watch,
+    condition: string,
+    holds: boolean,
+    handoverMs = HANDOVER_MS,
+  ): boolean {
     const { nowMs } = this.#cluster;
     if (!holds) sinceMs.delete(condition);
     else if (!sinceMs.has(condition)) sinceMs.set(condition, nowMs);
     const startMs = sinceMs.get(condition) ?? nowMs;
-    if (nowMs - Math.max(startMs, this.#lossAtMs) > HANDOVER_MS) return true;
-    if (nowMs - startMs === HANDOVER_MS + 1000) this.promises.excuse('memberDown');
+    if (nowMs - Math.max(startMs, this.#lossAtMs) > handoverMs) return true;
+    if (nowMs - startMs === handoverMs + 1000) this.promises.excuse('memberDown');
     return false;
   }
 }

@@ -120,6 +120,13 @@ export type Scenario = {
   readonly isStandbyOptional?: true;
   readonly processes: number;
   readonly threads: number;
+  /**
+   * Gives the input a backlog. A thread that is running a stateful task then takes between three
+   * quarters of this time and all of it for the records of one poll.
+   */
+  readonly pollIntervalMaxMs?: number;
+  /** Whether a thread's other tasks get the share of its restoration rate that a task does not need. */
+  readonly usesWholeRate?: true;
   /** The stores of each stateful task. */
   readonly stores: readonly Store[];
   /** One for each partition of the stateful subtopology. */

@@ -1,7 +1,17 @@
-/** Models the Kafka Streams 4.4 client: what it restores, and what it reports when. */
+/**
+ * Models the Kafka Streams 4.4 client: what it restores, and what it reports when.
+ *
+ * During a backlog, a stream thread processes all records of one poll before it polls again. Its
+ * heartbeats and its restorations continue on other threads. Only a poll applies an assignment or
+ * publishes the task offsets, whereas the end offsets are always current.
+ *
+ * A revocation of active tasks takes two polls in a row, between which the thread processes nothing.
+ * It then has the records of both. For example, a thread that needs 8 s for one poll's records polls
+ * at 0 s, and is told at 1 s to give up a task. It does so at 8 s, and polls next at 24 s.
+ */
 
 import { NOT_STARTED } from '../../../machines/model/lag.ts';
-import { sameTasksByRole, taskKeys } from '../../../machines/model/task-list.ts';
+import { isSubset, sameTasksByRole, taskKeys } from '../../../machines/model/task-list.ts';
 import {
   NO_TASKS_BY_ROLE,
   ROLES,
@@ -113,13 +123,26 @@ export class StreamThread {
   faultyAtMs = 0;
   readonly #scenario: Scenario;
   readonly #instanceId: string | null;
+  /** The time for the records of one poll, while the thread is running a stateful task. */
+  readonly #pollIntervalMs: number;
+  #pollAtMs = 0;
+  /** The offsets as of the last poll, while the thread is processing that poll's records. */
+  #publishedOffsets: Offsets | undefined;
   #received = NO_TASKS_BY_ROLE;
+  /** The client completes the reconciliation to this assignment before it begins a later one. */
+  #reconciling: TasksByRole | undefined;
   /** The tasks whose role the last assignment changed. They are initialized after that poll. */
   #recycled = { tasks: new Set<number>(), atMs: 0 };
   #sent: { owned?: TasksByRole; offsets?: Offsets; ends?: Offsets; atMs?: number } = {};
   #taskOffsetIntervalMs = 0;
 
-  constructor(process: Process, memberId: string, scenario: Scenario, joinAtMs: number) {
+  constructor(
+    process: Process,
+    memberId: string,
+    scenario: Scenario,
+    joinAtMs: number,
+    pollIntervalMs = 0,
+  ) {
     const number = ++process.threadCount;
     this.#scenario = scenario;
     this.process = process;
@@ -127,12 +150,14 @@ export class StreamThread {
     this.clientId = `${process.name}-StreamThread-${number}-consumer`;
     this.#instanceId = scenario.isStatic ? `${process.name}-${number}` : null;
     this.heartbeatAtMs = joinAtMs;
+    this.#pollIntervalMs = pollIntervalMs;
   }
 
   /** @param distort Replaces the offsets that the thread would report. */
   request(nowMs: number, distort = (offsets: Offsets) => offsets): HeartbeatRequest {
     const sent = this.#sent;
-    const [offsets, ends] = [distort(this.#offsets(nowMs)), distort(this.#ends(nowMs))];
+    const offsets = distort(this.#publishedOffsets ?? this.#offsets(nowMs));
+    const ends = distort(this.#ends(nowMs));
     const isJoin = this.epoch === 0;
     const isSame = sent.owned !== undefined && sameTasksByRole(sent.owned, this.owned);
     const owned = isSame && !isJoin ? undefined : this.owned;
@@ -178,7 +203,7 @@ export class StreamThread {
 
   /** Whether the thread has applied the last assignment that it received. */
   get isReconciled(): boolean {
-    return this.#received === this.owned;
+    return this.#reconciling === undefined;
   }
 
   reportedEndOf(task: number): bigint | undefined {
@@ -188,7 +213,10 @@ export class StreamThread {
   /** Gives up all tasks, as after the error UNKNOWN_MEMBER_ID, and joins again with the same id. */
   loseTasks(nowMs: number): void {
     this.#received = NO_TASKS_BY_ROLE;
-    this.reconcile(nowMs);
+    if (this.owned !== NO_TASKS_BY_ROLE) this.#assign(NO_TASKS_BY_ROLE, nowMs);
+    this.#reconciling = undefined;
+    this.#publishedOffsets = undefined;
+    this.#pollAtMs = 0;
     this.epoch = 0;
     this.fail(nowMs);
   }
@@ -200,16 +228,37 @@ export class StreamThread {
     this.isDelayed = response.statuses.some(({ status }) => status === 'ASSIGNMENT_DELAYED');
     const { activeTasks: active, standbyTasks: standby, warmupTasks: warmup } = response;
     if (active !== null && standby !== null && warmup !== null) {
-      const received = { active, standby, warmup };
-      this.#received = sameTasksByRole(received, this.owned) ? this.owned : received;
+      this.#received = { active, standby, warmup };
+      this.#beginReconciliation();
     }
     this.lastExchange = { owned: this.owned, received: this.#received };
   }
 
-  /** Closes and creates tasks as the last response says, and acknowledges that at once. */
-  reconcile(nowMs: number): void {
-    if (this.#received === this.owned) return;
-    this.owned = this.#received;
+  #beginReconciliation(): void {
+    if (sameTasksByRole(this.#received, this.owned)) this.#received = this.owned;
+    else this.#reconciling ??= this.#received;
+  }
+
+  /** Polls, unless the thread is still processing the records of its last poll. */
+  poll(nowMs: number): void {
+    if (nowMs < this.#pollAtMs) return;
+    const { active } = this.owned;
+    if (this.#reconciling !== undefined) this.#assign(this.#reconciling, nowMs);
+    const hasRecords =
+      this.#pollIntervalMs > 0 &&
+      [...this.tasks.values()].some(({ runningSinceMs }) => runningSinceMs !== undefined);
+    this.#publishedOffsets = hasRecords ? this.#offsets(nowMs) : undefined;
+    if (!hasRecords) return;
+    const polls = isSubset(active, this.owned.active) ? 1 : 2;
+    // The remainder of a tick is carried over, so that the ticks do not bring threads into step.
+    this.#pollAtMs = Math.max(this.#pollAtMs, nowMs - TICK_MS) + polls * this.#pollIntervalMs;
+  }
+
+  /** Closes and creates tasks, and acknowledges that at once. */
+  #assign(assignment: TasksByRole, nowMs: number): void {
+    this.owned = assignment;
+    this.#reconciling = undefined;
+    this.#beginReconciliation();
     this.heartbeatAtMs = nowMs;
     this.activeKeys = taskKeys(this.owned.active, Number.POSITIVE_INFINITY);
     const { disk } = this.process;
@@ -250,19 +299,22 @@ export class StreamThread {
 
   /** Restores for one tick. Active tasks that are being restored suspend the replicas. */
   restore(changelogs: Changelogs, nowMs: number): void {
-    let [actives, replicas] = [0, 0];
+    const activeLags: number[] = [];
+    const replicaLags: number[] = [];
     for (const [task, open] of this.tasks) {
       if (!isUpdating(open, nowMs)) continue;
-      const isBehind = changelogs.lagOf(task, open.positions) > 0;
-      if (open.role !== 'active') replicas += Number(isBehind);
-      else if (isBehind) actives++;
-      else if (!this.isDelayed) open.runningSinceMs = nowMs;
+      const lag = changelogs.lagOf(task, open.positions);
+      if (lag > 0) (open.role === 'active' ? activeLags : replicaLags).push(lag);
+      else if (open.role === 'active' && !this.isDelayed) open.runningSinceMs = nowMs;
     }
     const isStalled = nowMs < this.process.stalledUntilMs;
-    const share = Math.ceil(RESTORED_PER_TICK / (actives || replicas || 1));
+    const lags = activeLags.length > 0 ? activeLags : replicaLags;
+    const share = this.#scenario.usesWholeRate
+      ? largestShareOf(lags)
+      : Math.ceil(RESTORED_PER_TICK / (lags.length || 1));
     for (const [task, open] of this.tasks) {
       if (!isUpdating(open, nowMs)) continue;
-      const isSuspended = isStalled || (actives > 0 && open.role !== 'active');
+      const isSuspended = isStalled || (activeLags.length > 0 && open.role !== 'active');
       this.#apply(open, changelogs.partitionsOf(task), isSuspended ? 0 : share);
     }
   }
@@ -336,6 +388,17 @@ export class StreamThread {
       return offset !== NOT_STARTED && end !== NOT_STARTED && end - offset <= ACCEPTABLE_LAG;
     });
   }
+}
+
+/** Returns the most that a task may restore in a tick, if those with a smaller lag leave it their surplus. */
+function largestShareOf(lags: readonly number[]): number {
+  let [records, tasks] = [RESTORED_PER_TICK, lags.length];
+  for (const lag of lags.toSorted((a, b) => a - b)) {
+    if (lag * tasks >= records) return Math.ceil(records / tasks);
+    records -= lag;
+    tasks--;
+  }
+  return RESTORED_PER_TICK;
 }
 
 function isUpdating({ opensAtMs, runningSinceMs }: OpenTask, nowMs: number): boolean {
