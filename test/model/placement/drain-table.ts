@@ -1,0 +1,130 @@
+/** Reads and writes `test/model/drains.txt`, whose rows define drains and record their figures. */
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import {
+  COMPLICATIONS_AT_MS,
+  type Complication,
+  type Drain,
+  type DrainFigures,
+  plainScenario,
+  writeRateOf,
+} from './busy-drain.ts';
+
+const FILE = new URL('../../../../test/model/drains.txt', import.meta.url);
+
+const INPUTS = [
+  'name',
+  'instances',
+  'new',
+  'threads',
+  'tasks',
+  'records',
+  'sizes',
+  'stores',
+  'standbys',
+  'poll',
+  'writes',
+  'complication',
+] as const;
+const FIGURES = {
+  floor: 'floorSeconds',
+  drain: 'drainSeconds',
+  pause: 'longestPauseSeconds',
+  paused: 'pausedTaskSeconds',
+  heartbeats: 'heartbeats',
+} as const satisfies Record<string, keyof DrainFigures>;
+const COLUMNS = [...INPUTS, ...Object.keys(FIGURES)];
+const NEVER = 'never';
+
+/** With unequal sizes, the stores of successive tasks have these multiples of the row's records. */
+const UNEQUAL_FACTORS = [8, 1, 0.5, 2, 1, 0.5, 1];
+
+const TOLERATED_RATIO = 1.1;
+const TOLERATED_SECONDS = 2;
+
+export type Row = {
+  readonly inputs: Readonly<Record<(typeof INPUTS)[number], string>>;
+  /** A figure that a new row lacks is NaN. */
+  readonly figures: DrainFigures;
+};
+
+const isComment = (line: string): boolean => line.startsWith('#');
+const readLines = (): string[] => readFileSync(FILE, 'utf8').trimEnd().split('\n');
+
+export function readTable(): readonly Row[] {
+  const [, ...lines] = readLines().filter((line) => !isComment(line));
+  return lines.map((line) => {
+    const cells = line.trim().split(/\s+/);
+    const inputs = INPUTS.map((column, index) => [column, cells[index]]);
+    const figures = Object.values(FIGURES).map((figure, index) => {
+      const cell = cells[INPUTS.length + index];
+      return [figure, cell === NEVER ? Number.POSITIVE_INFINITY : Number(cell)];
+    });
+    return { inputs: Object.fromEntries(inputs), figures: Object.fromEntries(figures) };
+  });
+}
+
+export function writeTable(rows: readonly Row[]): void {
+  const cellsOf = ({ inputs, figures }: Row): string[] => [
+    ...INPUTS.map((column) => inputs[column]),
+    ...Object.values(FIGURES).map((figure) => {
+      const value = figures[figure];
+      if (value === Number.POSITIVE_INFINITY) return NEVER;
+      return value.toFixed(figure === 'heartbeats' ? 0 : 2);
+    }),
+  ];
+  const table = [COLUMNS, ...rows.map(cellsOf)];
+  // The figures have a fixed width, so that one row's change does not reformat the others.
+  const widths = INPUTS.map((_, index) => Math.max(...table.map((row) => row[index]?.length ?? 0)));
+  const pad = (cell: string, index: number): string =>
+    index === 0 ? cell.padEnd(widths[0] ?? 0) : cell.padStart(widths[index] ?? 10);
+  const lines = table.map((cells) => cells.map(pad).join(' '));
+  writeFileSync(FILE, `${[...readLines().filter(isComment), ...lines].join('\n')}\n`);
+}
+
+export function drainOf({ inputs }: Row): Drain {
+  const reject = (column: keyof Row['inputs'], expected: string): never => {
+    throw new Error(`Row ${inputs.name} has ${column} ${inputs[column]}. Expected ${expected}.`);
+  };
+  const count = (column: keyof Row['inputs']): number =>
+    /^\d+$/.test(inputs[column]) ? Number(inputs[column]) : reject(column, 'a whole number');
+  const oneOf = <T extends string>(column: keyof Row['inputs'], words: readonly T[]): T =>
+    words.find((word) => word === inputs[column]) ?? reject(column, words.join(' or '));
+  const factors = oneOf('sizes', ['equal', 'unequal']) === 'equal' ? [1] : UNEQUAL_FACTORS;
+  const length = count('instances') * count('threads') * count('tasks');
+  const changelogs = Array.from({ length }, (_, task) => ({
+    records: count('records') * (factors[task % factors.length] ?? 1),
+    recordsPerSecond: writeRateOf(count('writes') / 100, count('tasks')),
+  }));
+  return {
+    scenario: {
+      ...plainScenario(1),
+      family: 'drains',
+      isStatic: false,
+      hasSlowRuns: false,
+      usesWholeRate: true,
+      processes: count('instances'),
+      threads: count('threads'),
+      standbys: count('standbys'),
+      pollIntervalMaxMs: 1000 * count('poll'),
+      stores: [
+        { isPersistent: oneOf('stores', ['disk', 'memory']) === 'disk', changelog: 'plain' },
+      ],
+      changelogs,
+    },
+    newProcesses: count('new'),
+    complication: oneOf('complication', Object.keys(COMPLICATIONS_AT_MS) as Complication[]),
+  };
+}
+
+/** Describes each figure that exceeds its record by both 10% and 2 s, or for heartbeats by 10%. */
+export function findRegressions({ figures: recorded }: Row, measured: DrainFigures): string[] {
+  return Object.entries(FIGURES).flatMap(([column, figure]) => {
+    const [record, value] = [recorded[figure], measured[figure]];
+    const slack = figure === 'heartbeats' ? 0 : TOLERATED_SECONDS;
+    // The floor only helps to judge the time. It grows if a change gives one thread more of the tasks.
+    const isTolerated =
+      figure === 'floorSeconds' || value <= Math.max(TOLERATED_RATIO * record, record + slack);
+    return isTolerated ? [] : `${column} rose from ${record} to ${value}`;
+  });
+}
