@@ -20,6 +20,9 @@ import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { frozenAssignment } from './intermediate.ts';
 
+/** In a larger drain, most waiting tasks are many rounds away, and their members would fill `handover.members.max`. */
+const FAST_QUEUED_MAX = 8;
+
 /**
  * Whether a member should heartbeat at the handover interval because its tasks are about to change.
  * It may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
@@ -30,7 +33,9 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
     frozen !== undefined &&
     (hasPart(frozen, memberId, 'awaitingSizes') ||
       hasPart(frozen, memberId, 'takingOver') ||
-      (hasPart(frozen, memberId, 'queuedInDrain') && drainsInRounds(builder)) ||
+      (hasPart(frozen, memberId, 'queuedInDrain') &&
+        (frozen.partCounts.queuedInDrain ?? 0) <= FAST_QUEUED_MAX &&
+        drainsInRounds(builder)) ||
       frozen.refinement.nextInLine.has(memberId));
   return isListed || isAboutToTakeOver(builder, memberId);
 }

@@ -70,6 +70,27 @@ describe('the warm-up slots of a drain', () => {
     ]);
   });
 
+  it('give waiting members the handover interval only if there are at most eight', () => {
+    const intervals = [7, 8].map((length) => {
+      const threads = Array.from({ length }, (_, index) => `B${index}`);
+      const settings = { numWarmupReplicas: 2, drainWarmupsMax: 20 };
+      const fixture = new DrainFixture({ topology: 'T', in: 48, settings }).start('A');
+      const { coordinator } = fixture;
+      coordinator.coordinatorSettings = {
+        ...coordinator.coordinatorSettings,
+        handoverHeartbeatIntervalMs: 300,
+      };
+      for (const name of threads) fixture.join(name);
+      fixture.drain('pA');
+      warmupCount(fixture);
+      return ['A', 'B0'].map((name) => fixture.heartbeat(name)?.heartbeatIntervalMs);
+    });
+    expect(intervals).to.deep.equal([
+      [300, 300],
+      [1_000, 1_000],
+    ]);
+  });
+
   it('revoke no warm-up of a thread that has more, as after an upgrade', () => {
     const fixture = scalingOut(20, ['B1']);
     const { coordinator } = fixture;
@@ -96,6 +117,39 @@ describe('the warm-up slots of a drain', () => {
     }
     expect([...counts]).to.deep.equal([2, 4, 6, 8, 10, 12]);
     expect(fixture.run('A', 'B1').progress('pA').state).to.equal('safe');
+  });
+
+  for (const holder of ['told', 'silent'] as const) {
+    it(`are not exceeded by a receiver that confirms no promotion, if the holder ${holder === 'told' ? 'responds' : 'hangs'}`, () => {
+      const fixture = scalingOut(5, ['B1']);
+      fixture.drain('pA');
+      const counts = [warmupCount(fixture)];
+      for (let second = 0; second < 50; second++) {
+        fixture.deliver(fixture.coordinator.advance(1_000));
+        fixture.heartbeat('A', holder);
+        fixture.heartbeat('B1', 'repeated', { with: fixture.member('B1').offsetReport(0) });
+        counts.push(fixture.group.holders.warmup.size);
+      }
+      expect(Math.max(...counts)).to.equal(holder === 'told' ? 2 : 5);
+    });
+  }
+
+  it('count a task that is staged again toward its thread, and revoke none of its warm-ups', () => {
+    const warmupsWith = (firstReports: string) =>
+      refineToText(
+        {
+          A: { has: '0:[0-7]', isDraining: true },
+          B: {
+            has: '[]|[]|0:[0-2]',
+            target: '0:[0-7]',
+            reports: `${firstReports},0_2:5/900`,
+          },
+        },
+        { drainWarmupsMax: 20, isHandoverOverdue: true },
+      ).slices['B'];
+    expect(warmupsWith('0_0:900/900,0_1:900/900')).to.equal('0:[0-1]|[]|0:[2-3]');
+    expect(warmupsWith('0_0:900/900,0_1:900/1900')).to.equal('0:[0]|[]|0:[1-2]');
+    expect(warmupsWith('0_0:900/1900,0_1:900/1900')).to.equal('[]|[]|0:[0-2]');
   });
 
   it('follow a number that is set and deleted during the drain', () => {
