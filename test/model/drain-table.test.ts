@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { importMutant } from './import-mutant.ts';
 import { measureDrain } from './placement/busy-drain.ts';
 import {
   drainOf,
@@ -10,6 +11,24 @@ import {
 import { RESTORED_PER_SECOND } from './placement/stream-thread.ts';
 
 const IS_UPDATE = process.env['DRAINS_UPDATE'] === '1';
+
+/** Each mutant replaces one expression under `machines/`, and names a row that it slows down. */
+const MUTANTS = [
+  {
+    fault: 'the next warm-ups wait for a handover however late it is',
+    edit: ['warmup/allocate-slots', '!isHandoverOverdue &&', 'true &&'],
+    name: 'quick-16-backlog-20',
+  },
+  {
+    fault: 'a drain may fill all its slots on one thread',
+    edit: [
+      'warmup/refine',
+      'allocateSlots(index, reports, plans, input)',
+      'allocateSlots(index, reports, plans, { ...input, warmupsMax: input.drainWarmupsMax })',
+    ],
+    name: 'busy-110-backlog',
+  },
+] as const;
 
 describe('the table of drains', () => {
   const rows = readTable();
@@ -34,6 +53,35 @@ describe('the table of drains', () => {
       const figures = measureDrain(drainOf(row));
       measured.set(row, { ...row, figures });
       if (!IS_UPDATE) expect(findRegressions(row, figures)).to.deep.equal([]);
+    });
+  }
+
+  it('tolerates 10% or 2 s more, but only 10% more heartbeats', () => {
+    const figuresOf = (drainSeconds: number, longestPauseSeconds: number, heartbeats: number) => ({
+      floorSeconds: 1,
+      drainSeconds,
+      longestPauseSeconds,
+      pausedTaskSeconds: 0,
+      heartbeats,
+    });
+    const row = { ...(rows[0] ?? expect.fail()), figures: figuresOf(100, 1, 10) };
+    expect(findRegressions(row, figuresOf(110, 3, 11))).to.deep.equal([]);
+    expect(findRegressions(row, figuresOf(110.25, 3.25, 12))).to.deep.equal([
+      'drain rose from 100 to 110.25',
+      'pause rose from 1 to 3.25',
+      'heartbeats rose from 10 to 12',
+    ]);
+  });
+
+  for (const { fault, edit, name } of MUTANTS) {
+    it(`fails the row ${name} if ${fault}`, async () => {
+      const mutated = await importMutant<{ measureDrain: typeof measureDrain }>(
+        './placement/busy-drain.js',
+        edit,
+      );
+      const row = rows.find(({ inputs }) => inputs.name === name) ?? expect.fail(`No row ${name}`);
+      const regressions = findRegressions(row, mutated.measureDrain(drainOf(row)));
+      expect(regressions.join()).to.contain('drain rose');
     });
   }
 });
