@@ -8,6 +8,7 @@ import {
   DirectApplication,
   type Options,
   SLOW_FEED,
+  withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -23,6 +24,7 @@ const SMALL_LAG = ['--set', 'group.streams.acceptable.recovery.lag=100'];
 const SMALL_BATCHES = { 'restore.consumer.max.poll.records': 20 };
 const IN_MEMORY =
   'org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$InMemoryDslStoreSuppliers';
+const BACKLOG_TASKS = 16;
 /** Four keys per partition, on average. */
 const QUERIED_KEYS = Array.from({ length: 24 }, (_, index) => `state${index}`);
 
@@ -175,6 +177,61 @@ const QUICK_TASKS: Scenario = {
   },
 };
 
+/** Returns the longest time from a task's suspension until it ran again, by the option `taskEvents`. */
+function longestPauseMs(app: DirectApplication, sinceMs: number): number {
+  const starts = app.events('task-running');
+  const pausesMs = app
+    .events('task-suspended')
+    .filter(({ at = 0 }) => at >= sinceMs)
+    .map(({ task, at = 0 }) => {
+      const next = starts.find((start) => start.task === task && (start.at ?? 0) >= at);
+      return (next?.at ?? Number.POSITIVE_INFINITY) - at;
+    });
+  expect(pausesMs.length, 'the suspensions').to.be.at.least(BACKLOG_TASKS);
+  return Math.max(...pausesMs);
+}
+
+/**
+ * Drains 16 quick tasks to one thread, in eight rounds. Each record takes 8 ms, so a thread needs at
+ * least 8 s for the 1,000 records of one poll.
+ */
+function backlog(
+  mode: 'direct' | 'gateway',
+  guarantee: 'at-least-once' | 'exactly-once',
+): Scenario {
+  const { config = {} }: Options = guarantee === 'exactly-once' ? EOS : {};
+  return {
+    id: `backlog-${mode}-${guarantee}`,
+    title: `takes at most five polls for a round and two for a pause, with default settings (${mode}, ${guarantee})`,
+    options: { ...SLOW_FEED, tasks: BACKLOG_TASKS, taskEvents: true, config },
+    async run(app, gateway) {
+      const route = mode === 'direct' ? {} : { config: withoutLibrary(gateway.bootstrap) };
+      await app.createTopics();
+      await app.start('a', route);
+      await fill(app, BACKLOG_TASKS, 13_000);
+      await app.update('a', { slowMs: 8 });
+      const records = { count: BACKLOG_TASKS * 8_000, keys: 6_000, keyPrefix: 'state', now: true };
+      await app.cluster.client.call('produce', { topic: app.input, ...records });
+      await app.start('b', { ...route, slowMs: 8 });
+      await app.group('the new thread', ({ members }) => members.length === 2);
+      const startMs = Date.now();
+      await new Rollout(app, gateway).drain(['a'], 'drain', {}, 450_000);
+      const ms = Date.now() - startMs;
+      await waitFor('every task on b', () => Number.isFinite(longestPauseMs(app, startMs)), WAIT);
+      const pauseMs = longestPauseMs(app, startMs);
+      const { 'time-between-poll-max': pollMs = 0 } = await app.metrics('b', 'consumer-metrics');
+      console.log(
+        `      ${app.id}: drain ${ms} ms, longest pause ${pauseMs} ms, poll ${pollMs} ms`,
+      );
+      await app.update('b', { slowMs: 0 });
+      await app.expectExactOutput();
+      expect(pollMs, 'the time between polls').to.be.at.least(8_000);
+      expect(ms, 'the drain').to.be.at.most((BACKLOG_TASKS / 2) * 5 * pollMs);
+      expect(pauseMs, 'the longest pause').to.be.at.most(2 * pollMs);
+    },
+  };
+}
+
 const RELIEVED: Scenario = {
   id: 'relieved',
   title: 'continues the warm-ups of in-memory stores after standbys have ended the drain',
@@ -287,6 +344,14 @@ extendedSuite('the warm-ups of a drain', () => {
 
   describe('with busy tasks', () =>
     defineScenarios([busyTasks(80, {}), busyTasks(110, EOS)], () => cluster()));
+
+  describe('during a backlog', () => {
+    const scenarios = (['at-least-once', 'exactly-once'] as const).flatMap((guarantee) => [
+      backlog('direct', guarantee),
+      backlog('gateway', guarantee),
+    ]);
+    defineScenarios(scenarios, () => cluster());
+  });
 
   describe('alone', () => defineScenarios([QUICK_TASKS], () => cluster()));
 });

@@ -2,6 +2,7 @@ import { extendedSuite } from '../../support/extended.ts';
 import {
   DIRECT_RELEASE,
   OPTIONAL_STANDBY_RELEASE,
+  REFUSED_DRAIN_RELEASE,
   skipWithoutRelease,
   TIMELINE_RELEASE,
 } from '../../support/released-build.ts';
@@ -46,8 +47,8 @@ extendedSuite('an application that drains itself', () => {
   describe('with a thread that exits', () => defineScenarios(EXITS, () => cluster()));
 
   // Release 0.7.0 neither sends nor reads the byte which says that the remaining tasks are protected.
-  describe('with releases 0.7.0 and 0.8.0', () => {
-    const releases = [OPTIONAL_STANDBY_RELEASE, TIMELINE_RELEASE];
+  describe('with releases 0.7.0 to 0.9.0', () => {
+    const releases = [OPTIONAL_STANDBY_RELEASE, TIMELINE_RELEASE, REFUSED_DRAIN_RELEASE];
     before(function () {
       for (const release of releases) skipWithoutRelease(this, release);
     });

@@ -7,6 +7,7 @@ type Line = {
   readonly failure?: string;
   readonly event?: string;
   readonly applicationId?: string;
+  readonly task?: string;
   /** A changelog partition, and the number of records restored from it. */
   readonly partition?: string;
   readonly records?: number;
