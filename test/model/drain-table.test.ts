@@ -73,7 +73,7 @@ describe('the table of drains', () => {
     ]);
   });
 
-  for (const { fault, edit, name } of MUTANTS) {
+  for (const { fault, edit, name } of IS_UPDATE ? [] : MUTANTS) {
     it(`fails the row ${name} if ${fault}`, async () => {
       const mutated = await importMutant<{ measureDrain: typeof measureDrain }>(
         './placement/busy-drain.js',
