@@ -46,8 +46,8 @@ export function allocateSlots(
   const mayClaim = (movement: number): boolean =>
     plans[movement]?.claim !== 'new' ||
     (claimedOn[index.targetOwners[movement] ?? NONE] ?? 0) < warmupsMax;
-  // A granted warm-up still counts. A thread applies one assignment in each poll, so during a backlog
-  // its next warm-ups would delay the promotion by a poll, for which the task stands still.
+  // A granted warm-up still counts toward its thread's limit. A thread applies one assignment in each
+  // poll, so during a backlog its next warm-ups would delay the promotion, and pause the task for longer.
   const isFull = (member: number): boolean =>
     !isHandoverOverdue && countWarmups(index, member) + (startedOn[member] ?? 0) >= warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {

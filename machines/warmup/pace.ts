@@ -20,7 +20,10 @@ import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { frozenAssignment } from './intermediate.ts';
 
-/** In a larger drain, most waiting tasks are many rounds away, and their members would fill `handover.members.max`. */
+/**
+ * The members whose draining tasks wait for a slot get the handover interval only if there are at most
+ * this many. Those of a large drain would fill `handover.members.max`, which all groups share.
+ */
 const FAST_QUEUED_MAX = 8;
 
 /**

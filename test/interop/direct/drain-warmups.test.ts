@@ -202,7 +202,7 @@ function backlog(
   const { config = {} }: Options = guarantee === 'exactly-once' ? EOS : {};
   return {
     id: `backlog-${mode}-${guarantee}`,
-    title: `takes at most five polls for a round and two for a pause, with default settings (${mode}, ${guarantee})`,
+    title: `takes at most five polls for a round, and two until a task is open again, with default settings (${mode}, ${guarantee})`,
     options: { ...SLOW_FEED, tasks: BACKLOG_TASKS, taskEvents: true, config },
     async run(app, gateway) {
       const route = mode === 'direct' ? {} : { config: withoutLibrary(gateway.bootstrap) };
