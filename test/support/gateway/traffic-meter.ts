@@ -50,6 +50,10 @@ export class TrafficMeter {
   #isHeld: (api: string, clientId: string) => boolean = () => false;
   #heartbeatError: number | undefined;
   readonly #held: Socket[] = [];
+  /** During a partition, the steps that wait for its end. */
+  #afterPartition: (() => void)[] | undefined;
+  /** For each open connection, a function that stops it until the end of the partition. */
+  readonly #suspensions = new Set<() => void>();
 
   /** Maps `count` consecutive loopback ports. */
   async listen(from: number, to: number, count: number): Promise<void> {
@@ -118,6 +122,21 @@ export class TrafficMeter {
     this.#isHeld = (_, clientId) => clientId.startsWith(clientIdPrefix);
   }
 
+  /**
+   * Passes no bytes, closes or new connections in either direction, until {@link restore}. What was
+   * sent meanwhile then arrives late, as it can when TCP retransmits it.
+   */
+  partition(): void {
+    if (this.#afterPartition !== undefined) return;
+    this.#afterPartition = [];
+    for (const suspend of this.#suspensions) suspend();
+  }
+
+  #whenConnected(step: () => void): void {
+    if (this.#afterPartition === undefined) step();
+    else this.#afterPartition.push(step);
+  }
+
   /** Whether {@link holdAt} has delayed a request. */
   get isHolding(): boolean {
     return this.#held.length > 0;
@@ -137,6 +156,9 @@ export class TrafficMeter {
     this.#cutOffPrefix = undefined;
     this.#cutOffPid = undefined;
     this.#refusesConnections = false;
+    const steps = this.#afterPartition ?? [];
+    this.#afterPartition = undefined;
+    for (const step of steps) step();
   }
 
   /** Waits until a matching client has sent another streams heartbeat, and got a response. */
@@ -167,7 +189,9 @@ export class TrafficMeter {
     const isCutOff =
       this.#cutOffPid !== undefined && (await this.#cutOffPorts()).has(socket.remotePort ?? 0);
     if (this.#refusesConnections || isCutOff) socket.destroy();
-    if (!socket.destroyed) this.#relay(socket, port);
+    this.#whenConnected(() => {
+      if (!socket.destroyed) this.#relay(socket, port);
+    });
   }
 
   #cutOffPorts(): Promise<ReadonlySet<number>> {
@@ -205,8 +229,11 @@ export class TrafficMeter {
       this.#resetIfCutOff(connection);
     });
     const server = connect({ host: HOST, port, noDelay: true });
-    socket.on('close', () => server.destroy());
-    server.on('error', () => socket.destroy());
+    socket.on('close', () => {
+      this.#suspensions.delete(suspend);
+      this.#whenConnected(() => server.destroy());
+    });
+    server.on('error', () => this.#whenConnected(() => socket.destroy()));
     server.on('data', (chunk: Buffer) => {
       const isHeartbeat = connection.answeredHeartbeatAtMs < connection.heartbeatAtMs;
       if (isHeartbeat && this.#heartbeatError !== undefined) {
@@ -221,6 +248,16 @@ export class TrafficMeter {
         ? server.pipe(replacing([...this.#brokerAddresses, ...this.#replacements]))
         : server;
     responses.pipe(socket);
+    const suspend = (): void => {
+      socket.unpipe(server).pause();
+      responses.unpipe(socket).pause();
+      this.#whenConnected(() => {
+        if (socket.destroyed) return;
+        socket.pipe(server);
+        responses.pipe(socket);
+      });
+    };
+    this.#suspensions.add(suspend);
   }
 }
 
