@@ -109,7 +109,7 @@ public class Host {
         }
     }
 
-    /** Prepares this JVM's only instance for SIGTERM, as the manual's recipe does. */
+    /** Prepares an instance for SIGTERM, as the manual's recipe does. */
     static void drainOnSigterm(KafkaStreams streams, Duration timeout) {
         Headgate.drainOnSigterm(timeout);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {

@@ -53,7 +53,7 @@ const HOST_JVM = [
 
 export type TestbedOptions = {
   /** Running brokers to use instead of starting one, and the file with the settings of an admin client. */
-  readonly cluster?: { readonly bootstrap: string; readonly clientConfig: string };
+  readonly cluster?: { readonly bootstrap: string; readonly clientConfig?: string };
   /** The broker's port. Each gateway takes ten of the following ports. */
   readonly port: number;
   readonly records: number;
@@ -164,7 +164,8 @@ export class Testbed {
     // Hundreds of JVM threads would otherwise delay Headgate's health checks on a busy machine.
     const priority = ['-n', this.#options.savesCpu ? '5' : '0'];
     const args = [...priority, 'java', ...flags, 'Host', this.broker, `${this.#options.records}`];
-    if (this.#options.cluster !== undefined) args.push(this.#options.cluster.clientConfig);
+    const { clientConfig } = this.#options.cluster ?? {};
+    if (clientConfig !== undefined) args.push(clientConfig);
     const child = this.launch(log, 'nice', args, {
       stdio: ['pipe', 'pipe', openSync(this.logFile(log), 'a')],
     });

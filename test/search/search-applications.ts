@@ -4,6 +4,7 @@ import { CaseRunner, type RunnerOptions } from '../../bench/availability/random/
 import {
   BATCH_SIZE,
   batchOf,
+  FIRST_OVERLAPPING_SEED,
   generateCase,
 } from '../../bench/availability/random/generate-case.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
@@ -24,20 +25,30 @@ export async function searchApplications(
   search: ApplicationSearch,
   tally: Tally,
 ): Promise<void> {
+  const isReplicated = firstSeed >= FIRST_OVERLAPPING_SEED;
+  const versions = isReplicated ? [batchOf(firstSeed).broker] : BROKER_VERSIONS;
   let runner: CaseRunner | undefined;
+  let created: Promise<CaseRunner> | undefined;
   for (const signal of ['SIGINT', 'SIGTERM']) {
     process.once(signal, () => {
-      console.log(`Interrupted. The logs are in ${runner?.logDir}.\n${tally.format()}`);
-      void Promise.resolve(runner?.destroy()).finally(() => process.exit(1));
+      console.log(`Interrupted.\n${tally.format()}`);
+      // Brokers that are still starting would outlive this process.
+      void Promise.resolve(created)
+        .then((started) => {
+          if (started !== undefined) console.log(`The logs are in ${started.logDir}.`);
+          return started?.destroy();
+        })
+        .finally(() => process.exit(1));
     });
   }
-  for (const broker of BROKER_VERSIONS) {
-    const deadline = Date.now() + durationMs / BROKER_VERSIONS.length;
+  for (const broker of versions) {
+    const deadline = Date.now() + durationMs / versions.length;
     try {
       for (const seeds of batchesOf(firstSeed, count, search.faults)) {
         const batch = batchOf(seeds[0]);
         if (batch.broker !== broker) continue;
-        runner ??= await CaseRunner.create(tmpdir(), broker, search);
+        created ??= CaseRunner.create(tmpdir(), broker, { ...search, isReplicated });
+        runner = await created;
         const { kind, lengthsMs } = batch.headgateFault;
         const lengths = lengthsMs.map((ms) => `, ${(ms / 1000).toFixed(1)} s`).join('');
         console.log(
@@ -49,6 +60,7 @@ export async function searchApplications(
     } finally {
       await runner?.destroy();
       runner = undefined;
+      created = undefined;
     }
   }
 }
@@ -61,6 +73,22 @@ async function runBatch(
 ): Promise<void> {
   const results = await runner.run(seeds.map(generateCase));
   const options = `${release ? ` --release ${release}` : ''}${isSecured ? ' --secured' : ''}`;
+  const [{ spec, observations = [], voidReason } = {}] = results;
+  if (voidReason !== undefined) {
+    const flags = `--applications ${seeds.length} --seed ${seeds[0]}`;
+    const heading = `The seeds ${seeds.join(', ')} are void. ${voidReason} Their logs are in ${runner.logDir}.`;
+    const violations = results.flatMap((result) => result.violations);
+    console.log([heading, ...violations, `replay: npm run search -- ${flags}`].join('\n  '));
+    return tally.count('void runs');
+  }
+  if (spec?.headgateFault.kind === 'overlapping') {
+    for (const event of observations)
+      if (event.type === 'eventBegins') tally.count(`events: ${event.kind}`);
+    const outputs = results
+      .flatMap((result) => result.observations)
+      .filter(({ type }) => type === 'output');
+    tally.count('output records', outputs.length);
+  }
   for (const [index, { violations, excused }] of results.entries()) {
     const flags = `--applications 1 --seed ${seeds[index]}${options}`;
     tally.add('applications', excused, violations.length > 0 ? flags : undefined);
@@ -82,6 +110,8 @@ export function* batchesOf(
   faults: readonly string[],
 ): Generator<[number, ...number[]]> {
   for (let first = firstSeed, left = count; left > 0; ) {
+    // The later seeds need other brokers.
+    if (firstSeed < FIRST_OVERLAPPING_SEED && first >= FIRST_OVERLAPPING_SEED) return;
     const size = Math.min(left, BATCH_SIZE - (first % BATCH_SIZE));
     if (faults.includes(batchOf(first).headgateFault.kind)) {
       yield [first, ...Array.from({ length: size - 1 }, (_, index) => first + 1 + index)];

@@ -3,8 +3,10 @@
 import { randomInt } from 'node:crypto';
 import { FAULT_KINDS } from '../../bench/availability/random/application-case.ts';
 import {
+  BATCH_SIZE,
   CYCLE_SIZE,
   FIRST_OPTIONAL_STANDBY_SEED,
+  FIRST_OVERLAPPING_SEED,
   FIRST_TAKEOVER_SEED,
 } from '../../bench/availability/random/generate-case.ts';
 import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
@@ -24,6 +26,8 @@ import { searchVerdicts } from './search-verdicts.ts';
 import { type SearchLimits, Tally } from './tally.ts';
 
 const SEED_MAX = 2 ** 31 - 1;
+/** A search from a random one of these batches stays below the highest seed. */
+const OVERLAPPING_BATCHES = 7_000_000;
 const DEFAULT_MINUTES = 20;
 const MODEL_NAMES = Object.keys(MODELS) as ModelName[];
 
@@ -43,7 +47,10 @@ const options = {
   models,
   seeds: countOption(undefined, 'the number of seeds for each model', SEED_MAX),
   applications: countOption(undefined, 'the number of application cases', SEED_MAX),
-  faults: choiceListOption(FAULT_KINDS, 'run only the applications with these faults of Headgate'),
+  faults: choiceListOption(
+    [...FAULT_KINDS, 'overlapping'],
+    'run only the applications with these faults',
+  ),
   verdicts: countOption(
     undefined,
     'check the diagnosis of this many applications instead',
@@ -57,13 +64,21 @@ const options = {
 const notes = `Without --models, --seeds and --applications, the models and the applications get half of the time each.
 The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is given. The first seed is random.
 The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout. From seed ${FIRST_OPTIONAL_STANDBY_SEED} on, it requires no standby.
+From seed ${FIRST_OVERLAPPING_SEED} on, they have the fault overlapping, which runs only if it or such a seed is named.
 The exit code is 1 if a seed violates a promise.
 `;
 
 await runBench('search', { options, notes }, async (values) => {
+  const isOverlapping =
+    values.seed === undefined
+      ? values.faults?.join() === 'overlapping'
+      : values.seed >= FIRST_OVERLAPPING_SEED;
   // A search that starts with a cycle of the applications has only full batches. One in three has the takeover timeout.
   const firstSeed =
-    values.seed ?? CYCLE_SIZE * randomInt(1, (1.5 * FIRST_TAKEOVER_SEED) / CYCLE_SIZE);
+    values.seed ??
+    (isOverlapping
+      ? FIRST_OVERLAPPING_SEED + BATCH_SIZE * randomInt(OVERLAPPING_BATCHES)
+      : CYCLE_SIZE * randomInt(1, (1.5 * FIRST_TAKEOVER_SEED) / CYCLE_SIZE));
   const tally = new Tally();
   const report = (): void => {
     console.log(tally.format());
@@ -80,7 +95,13 @@ await runBench('search', { options, notes }, async (values) => {
     throw new UsageError(
       'The models cannot run a release. Use --release with --applications only.',
     );
-  const faults = (values.faults ?? FAULT_KINDS).filter(
+  if (hasApplications && values.faults?.some((kind) => (kind === 'overlapping') !== isOverlapping))
+    throw new UsageError(
+      `The seeds from ${FIRST_OVERLAPPING_SEED} on have the fault overlapping, and no other. Search it by itself, with such a seed or without one.`,
+    );
+  if (hasApplications && isOverlapping && (values.secured || values.release !== undefined))
+    throw new UsageError('The fault overlapping cannot run with --secured or --release.');
+  const faults = (isOverlapping ? ['overlapping'] : (values.faults ?? FAULT_KINDS)).filter(
     (kind) => !values.secured || !PLAINTEXT_FAULTS.some((plaintext) => plaintext === kind),
   );
   if (faults.length === 0)

@@ -13,6 +13,8 @@ type Totals = { cases: number; readonly replays: string[]; readonly excused: Map
 export class Tally {
   readonly #subjects = new Map<string, Totals>();
 
+  readonly #counts = new Map<string, number>();
+
   get hasFailures(): boolean {
     return [...this.#subjects.values()].some(({ replays }) => replays.length > 0);
   }
@@ -31,12 +33,18 @@ export class Tally {
       totals.excused.set(exception, (totals.excused.get(exception) ?? 0) + count);
   }
 
+  /** Counts what a search has covered, or has been unable to judge. */
+  count(name: string, amount = 1): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + amount);
+  }
+
   format(): string {
     const lines = [...this.#subjects].flatMap(([subject, { cases, replays, excused }]) => [
       `${subject}: ${cases} run, ${replays.length} failed`,
       ...[...excused].map(([exception, count]) => `  excused: ${exception} (${count})`).sort(),
       ...replays.map((command) => `  replay: ${command}`),
     ]);
-    return lines.join('\n');
+    const counts = [...this.#counts].map(([name, count]) => `${name}: ${count}`).sort();
+    return [...lines, ...counts].join('\n');
   }
 }

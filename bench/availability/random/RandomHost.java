@@ -26,20 +26,24 @@ class RandomHost {
     static final Pattern ASSIGNMENT = Pattern.compile("Processing new assignment .*activeTasks=\\[(.*)], standbyTasks=(.*), isGroupReady=(\\w+)");
     static final Pattern REVOCATION = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Revoking previously assigned active tasks (.*)");
     static final Pattern WIPED = Pattern.compile("State store (\\S+) did not find checkpoint offsets while stores are not empty.* state of task (\\S+)");
+    static final Pattern SAFE = Pattern.compile("\\[(\\S+)] The drain ended after \\d+ ms. It is safe to stop");
     static final Pattern TASK = Pattern.compile("\\d+_\\d+");
     /** The instances in which the next record fails. */
     static final Set<String> failing = ConcurrentHashMap.newKeySet();
     /** For how many milliseconds the next record of an instance blocks its thread. */
     static final Map<String, Long> blocking = new ConcurrentHashMap<>();
+    /** The milliseconds that each record of a group takes. */
+    static final Map<String, Long> slowMs = new ConcurrentHashMap<>();
     /** The milliseconds by which the timestamps of a group's input have jumped ahead. */
     static final Map<String, Long> skippedMs = new ConcurrentHashMap<>();
     static Producer<byte[], byte[]> producer;
 
-    // No listener is told about membership, assignments, revocations, fencing and wiped state, so they are taken from the client's log.
+    // No listener is told about membership, assignments, revocations, fencing, wiped state and drains, so they are taken from the client's log.
     static {
         for (String logger : List.of("clients.consumer.internals.StreamsGroupHeartbeatRequestManager", "clients.consumer.internals.StreamsMembershipManager",
                 "streams.processor.internals.StreamThread"))
             System.setProperty("org.slf4j.simpleLogger.log.org.apache.kafka." + logger, "info");
+        System.setProperty("org.slf4j.simpleLogger.log.io.headgate", "info");
         System.setErr(new PrintStream(System.err, true) {
             public void println(String line) {
                 super.println(line);
@@ -57,6 +61,7 @@ class RandomHost {
             case "expire" -> expire(name, partitions);
             case "feed" -> Host.trickles.put(name, feed(name, partitions, command));
             case "skipTime" -> skippedMs.put(name, command.get("ms").asLong());
+            case "slow" -> slowMs.put(name, command.get("ms").asLong());
             case "removePlaceholder" -> removeMembers(name);
             case "createRandom" -> create(name, command, config);
             case "replaceThread" -> failing.add(name);
@@ -93,6 +98,8 @@ class RandomHost {
         if (revocation.find()) report(threadEvent("revocation", revocation.group(1)).set("tasks", tasks(revocation.group(2))));
         Matcher wiped = WIPED.matcher(line);
         if (wiped.find()) report(threadEvent("wiped", Thread.currentThread().getName()).put("store", wiped.group(1)).put("task", wiped.group(2)));
+        Matcher safe = SAFE.matcher(line);
+        if (safe.find()) for (String name : Host.instances.keySet()) if (name.startsWith(safe.group(1) + "-")) report(event("drained", name));
         Matcher assignment = ASSIGNMENT.matcher(line);
         if (!assignment.find()) return;
         ObjectNode event = threadEvent("assignment", Thread.currentThread().getName()).put("isReady", assignment.group(3).equals("true"));
@@ -221,6 +228,7 @@ class RandomHost {
                 report(taskEvent("blocked"));
                 Utils.sleep(blockMs);
             }
+            Utils.sleep(slowMs.getOrDefault(context().applicationId(), 0L));
             context().forward(record);
         }
 

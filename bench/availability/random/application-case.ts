@@ -1,3 +1,5 @@
+import type { Lane } from './overlapping/events.ts';
+
 /** For each kind of store, the histories that it can have. */
 export const STORE_HISTORIES = {
   keyValue: ['small', 'large'],
@@ -112,11 +114,17 @@ export const OUTAGES = [
   'standalone',
   'lostTasks',
 ] as const;
+/** The faults that strike only Headgate. Their batches take turns. */
 export const FAULT_KINDS = ['none', ...FAILOVERS, ...OUTAGES] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** The fault strikes once for each length, starting with the first round and then once a round. */
-export type HeadgateFault = { readonly kind: FaultKind; readonly lengthsMs: readonly number[] };
+export type HeadgateFault = {
+  readonly kind: FaultKind | 'overlapping';
+  readonly lengthsMs: readonly number[];
+  /** The fault `overlapping` has these events instead, which also strike brokers and applications. */
+  readonly lanes?: readonly Lane[];
+};
 
 /** These brokers have versions 1 and 2 of the transaction protocol. */
 export const BROKER_VERSIONS = ['3.9.2', '4.4.0'] as const;
@@ -186,6 +194,10 @@ export type ApplicationCase = {
   readonly hasTakeoverTimeout?: boolean;
   /** The takeover timeout also applies to tasks without a standby. */
   readonly isStandbyOptional?: boolean;
+  /** No freeze or cut reaches the group's session timeout, so no low count is excused. */
+  readonly keepsSessions?: boolean;
+  /** The time that each record takes during the overlapping events. */
+  readonly slowMs?: number;
   /** The group must settle after each round. */
   readonly rounds: readonly (readonly Operation[])[];
 };

@@ -2,6 +2,7 @@ import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseProperties } from '../../../src/config/properties.ts';
 import { TrafficMeter } from '../../../test/support/gateway/traffic-meter.ts';
+import { type KafkaCluster, startKafkaCluster } from '../../../test/support/kafka/cluster.ts';
 import {
   applicationAcls,
   GATEWAY_ACLS,
@@ -11,8 +12,9 @@ import {
 import { freePorts } from '../../../test/support/oracle.ts';
 import { Testbed } from '../testbed.ts';
 import type { BrokerVersion } from './application-case.ts';
+import { openBrokerProxy } from './overlapping/links.ts';
 
-const SECURED_BROKER_IDS = [1, 2, 3];
+const BROKER_IDS = [1, 2, 3];
 
 /** The Kafka cluster of a run, and a testbed whose JVMs connect to it. */
 export type Brokers = {
@@ -23,6 +25,8 @@ export type Brokers = {
   readonly security: Readonly<Record<string, string>>;
   /** Carries Headgate's connections to a plaintext broker, but not those of direct mode. */
   readonly upstream: TrafficMeter;
+  /** Present if the run may take brokers down. */
+  readonly cluster?: KafkaCluster;
   /** Gives an application the rights that it needs. */
   authorize(applicationId: string): Promise<void>;
   /** Copies the brokers' logs to the testbed's, and stops the brokers and the testbed. */
@@ -59,7 +63,7 @@ export async function startPlaintextBroker(keep: string, version: BrokerVersion)
 
 /** Starts three brokers with SASL_SSL and ACLs. Headgate and the applications get the documented rights. */
 export async function startSecuredBrokers(keep: string, version: BrokerVersion): Promise<Brokers> {
-  const cluster = await startSecureCluster(version, {}, SECURED_BROKER_IDS.length);
+  const cluster = await startSecureCluster(version, {}, BROKER_IDS.length);
   try {
     await cluster.addAcls('headgate', [...GATEWAY_ACLS, ...STORE_ACLS]);
     await cluster.addAcls('alice', [
@@ -79,17 +83,54 @@ export async function startSecuredBrokers(keep: string, version: BrokerVersion):
       security: Object.fromEntries([...properties].map(([key, { value }]) => [key, value])),
       upstream: new TrafficMeter(),
       authorize: (id) => cluster.addAcls('alice', applicationAcls(id, [])),
+      stop: () => stopCluster(cluster, testbed),
+    };
+  } catch (error) {
+    await cluster.stop();
+    throw error;
+  }
+}
+
+/** Starts three plaintext brokers, whose topics have three replicas and need two in sync. */
+export async function startReplicatedBrokers(
+  keep: string,
+  version: BrokerVersion,
+): Promise<Brokers> {
+  const cluster = await startKafkaCluster(version, {
+    'num.network.threads': 2,
+    'num.io.threads': 3,
+  });
+  try {
+    const access = { bootstrap: cluster.bootstrap };
+    const testbed = new Testbed({ cluster: access, port: 0, records: 0, keep, savesCpu: true });
+    await testbed.start();
+    const { meter: upstream, addresses } = await openBrokerProxy(cluster.bootstrap);
+    return {
+      testbed,
+      gatewayFlags: ['--upstream', addresses.join()],
+      security: {},
+      upstream,
+      cluster,
+      async authorize() {},
       async stop() {
-        for (const id of SECURED_BROKER_IDS)
-          keepLog(join(cluster.directory, `${id}`), testbed.logFile(`broker${id}`));
-        testbed.destroy();
-        await cluster.stop();
+        upstream.close();
+        await stopCluster(cluster, testbed);
       },
     };
   } catch (error) {
     await cluster.stop();
     throw error;
   }
+}
+
+async function stopCluster(
+  cluster: Pick<KafkaCluster, 'directory' | 'stop'>,
+  testbed: Testbed,
+): Promise<void> {
+  for (const id of BROKER_IDS)
+    keepLog(join(cluster.directory, `${id}`), testbed.logFile(`broker${id}`));
+  testbed.destroy();
+  await cluster.stop();
 }
 
 function keepLog(brokerFolder: string, copy: string): void {

@@ -29,7 +29,7 @@ import { formatObservation, isActivity, type Observation } from './observation.t
 /** One and a half times the default acceptable lag. */
 const LARGE_RECORDS = 15_000;
 /** The records per second that a thread may restore. The limit stands in for larger state. */
-const RESTORE_RATES = { setup: 10_000_000, operations: 6000 };
+export const RESTORE_RATES = { setup: 10_000_000, operations: 6000 };
 const DOWNTIME_MS = 3000;
 /** A group has settled if nothing has happened for longer than a heartbeat interval. */
 const QUIET_MS = 7000;
@@ -42,6 +42,16 @@ const WAIT_MS_MAX = 600_000;
 /** Closing an instance can take the longest outage, and then a few timeouts of the client. */
 const COMMAND_MS_MAX = 240_000;
 
+export type Addresses = { readonly brokers: string; readonly headgate: string };
+
+/** Decides in which JVM an instance runs, and through which addresses it connects. */
+export type Hosting = {
+  placeOf(
+    spec: ApplicationCase,
+    instance: string,
+  ): { readonly host: Host; readonly addresses: Addresses };
+};
+
 /** What the cases of a batch share. */
 export type Environment = {
   readonly testbed: Testbed;
@@ -51,6 +61,8 @@ export type Environment = {
   readonly mainFile: string;
   /** The security settings of the applications. */
   readonly security: Readonly<Record<string, string>>;
+  /** Without it, a case chooses its JVMs itself. */
+  readonly hosting?: Hosting | undefined;
 };
 
 /** Runs one application, applies its operations, and collects its observations. */
@@ -128,7 +140,7 @@ export class CaseRun {
     ]);
     const timing = { startedAt: this.#startedAt, tickMs: TICK_MS, backlog: this.#backlog };
     await host.call('feed', { name: id, topics, partitions, ...timing });
-    await Promise.all(instances.map((instance) => this.#start(instance)));
+    await Promise.all(instances.map((instance) => this.startInstance(instance)));
     // A task has no output until it has processed the history of its source tables.
     await this.#awaitOutput();
     // Until the first commit, any fault replays the whole input, which would repair every loss.
@@ -160,10 +172,11 @@ export class CaseRun {
     this.#isOver = true;
     const host = this.#environment.testbed.host();
     for (const victim of this.#victims.values()) victim.kill();
+    this.#victims.clear();
     await Promise.allSettled([
       host.call('stopTrickle', { name: this.spec.id }),
-      ...this.#view.instances.map((name) =>
-        withDeadline('leave', this.#sharedHost.call('leave', { name })),
+      ...this.#view.instances.map(async (name) =>
+        this.#call('leave', name.slice(this.spec.id.length + 1)),
       ),
     ]);
   }
@@ -207,9 +220,9 @@ export class CaseRun {
   async #apply({ kind, instance, lengthMs = 0 }: Operation): Promise<void> {
     const startLater = async () => {
       await sleep(DOWNTIME_MS);
-      await this.#start(instance);
+      await this.startInstance(instance);
     };
-    if (kind === 'scaleOut') await this.#start(instance);
+    if (kind === 'scaleOut') await this.startInstance(instance);
     else if (kind === 'kill' || kind === 'killAndRestart') {
       const victim = this.#victims.get(instance);
       // An instance that is not processing has no transaction, and is killed all the same.
@@ -249,7 +262,7 @@ export class CaseRun {
       this.#continueWith(`the restart of ${instance}`, startLater);
     } else if (kind === 'drainAndStop' || kind === 'drainAndRestart') {
       this.#continueWith(`the drain of ${instance}`, async () => {
-        await this.#drain(instance);
+        await this.drain(instance);
         await this.#stop(instance);
         if (kind === 'drainAndRestart') await startLater();
       });
@@ -275,10 +288,10 @@ export class CaseRun {
     const names = this.#view.instances;
     for (const name of names) {
       const instance = name.slice(id.length + 1);
-      if (names.length > 1) await this.#drain(instance);
+      if (names.length > 1) await this.drain(instance);
       await this.#stop(instance);
       await sleep(DOWNTIME_MS);
-      await this.#start(instance);
+      await this.startInstance(instance);
       await this.#waitUntil('The update did not join', () => this.#view.findAbsentThreads(name));
     }
     await this.#settle();
@@ -298,18 +311,20 @@ export class CaseRun {
     );
   }
 
-  async #start(instance: string): Promise<void> {
+  async startInstance(instance: string): Promise<void> {
     if (this.#isOver) return;
     const { id, threads, exactlyOnce, isStatic, mode, timeouts, skipsFailedWrites } = this.spec;
-    const { testbed, bootstrap, security } = this.#environment;
+    const { testbed, bootstrap, security, hosting } = this.#environment;
+    const { brokers = testbed.broker, headgate = bootstrap } =
+      hosting?.placeOf(this.spec, instance).addresses ?? {};
     const isDirect = mode === 'direct' || (mode === 'mixed' && this.#starts++ % 2 === 0);
     const name = `${id}-${instance}`;
     const config = {
       'application.id': id,
       'client.id': name,
-      'bootstrap.servers': this.#coordinator,
+      'bootstrap.servers': mode === 'kafka' ? brokers : headgate,
       ...security,
-      ...(isDirect && directProperties(testbed.broker, bootstrap)),
+      ...(isDirect && directProperties(brokers, headgate)),
       ...(this.#topologyEpoch > 0 && { 'topology.epoch': this.#topologyEpoch }),
       'group.protocol': 'streams',
       'state.dir': join(testbed.dataDir, name),
@@ -349,11 +364,19 @@ export class CaseRun {
     this.#note('stopped', instance);
   }
 
-  async #drain(instance: string): Promise<void> {
+  /** @throws If the command does not report the instance as safe. */
+  async drain(
+    instance: string,
+    {
+      admin = this.#environment.admin,
+      timeoutS,
+    }: { readonly admin?: string; readonly timeoutS?: number } = {},
+  ): Promise<void> {
     const { id } = this.spec;
-    const { testbed, mainFile, admin } = this.#environment;
+    const { testbed, mainFile } = this.#environment;
     const log = `${id}-${instance}-drain`;
     const flags = ['--client-id', `${id}-${instance}`, '--admin', admin];
+    if (timeoutS !== undefined) flags.push('--timeout', `${timeoutS}`);
     this.#note('drain', instance);
     // On a busy machine the command starts too late to meet the preceding operation, so a request
     // begins the drain. The command repeats that request, and reports its errors.
@@ -436,7 +459,8 @@ export class CaseRun {
   }
 
   #call(op: string, instance: string, args: object = {}): Promise<void> {
-    const host = this.#victims.get(instance) ?? this.#sharedHost;
+    const hosted = this.#environment.hosting?.placeOf(this.spec, instance).host;
+    const host = hosted ?? this.#victims.get(instance) ?? this.#sharedHost;
     const name = `${this.spec.id}-${instance}`;
     return withDeadline(`${op} of ${name}`, host.call(op, { name, ...args }));
   }

@@ -1,5 +1,6 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
@@ -11,11 +12,21 @@ import { mainFile } from '../../../test/support/headgate-process.ts';
 import { type Release, releasedMainFile } from '../../../test/support/released-build.ts';
 import type { Testbed } from '../testbed.ts';
 import type { ApplicationCase, BrokerVersion, HeadgateFault } from './application-case.ts';
-import { type Brokers, startPlaintextBroker, startSecuredBrokers } from './brokers.ts';
-import { CaseRun } from './case-run.ts';
-import { injectFault } from './headgate-faults.ts';
+import {
+  type Brokers,
+  startPlaintextBroker,
+  startReplicatedBrokers,
+  startSecuredBrokers,
+} from './brokers.ts';
+import { CaseRun, type Environment } from './case-run.ts';
+import { type Deployment, injectFault } from './headgate-faults.ts';
 import { judge, type Verdict } from './judge.ts';
+import { SILENCE_MS_MIN } from './limits.ts';
 import type { FaultStep, Observation } from './observation.ts';
+import type { Lane } from './overlapping/events.ts';
+import { Fleet } from './overlapping/fleet.ts';
+import { readRemovals } from './overlapping/live-removals.ts';
+import { awaitHealth, runEvents } from './overlapping/run-events.ts';
 import { readSilentRemovals } from './silent-removals.ts';
 import { writeCase } from './stored-case.ts';
 
@@ -28,6 +39,8 @@ const JOURNAL_ENTRIES_MAX = 1000;
 export type CaseResult = Verdict & {
   readonly spec: ApplicationCase;
   readonly observations: readonly Observation[];
+  /** Why the machine was too slow to judge the case. Such a case has neither passed nor failed. */
+  readonly voidReason?: string;
 };
 
 export type RunnerOptions = {
@@ -35,6 +48,8 @@ export type RunnerOptions = {
   readonly release?: Release | undefined;
   /** Three brokers with TLS, SASL and ACLs replace the plaintext broker. */
   readonly isSecured?: boolean;
+  /** Three plaintext brokers replace it, as the fault `overlapping` needs. */
+  readonly isReplicated?: boolean;
 };
 
 /** Runs applications through HAProxy and three Headgate instances. */
@@ -58,9 +73,10 @@ export class CaseRunner {
   static async create(
     keep: string,
     version: BrokerVersion,
-    { release, isSecured }: RunnerOptions = {},
+    { release, isSecured, isReplicated }: RunnerOptions = {},
   ): Promise<CaseRunner> {
-    const brokers = await (isSecured ? startSecuredBrokers : startPlaintextBroker)(keep, version);
+    const startPlaintext = isReplicated ? startReplicatedBrokers : startPlaintextBroker;
+    const brokers = await (isSecured ? startSecuredBrokers : startPlaintext)(keep, version);
     const instances = await InstanceSet.create({ flags: brokers.gatewayFlags, hasBalancer: true });
     const runner = new CaseRunner(brokers, instances, release);
     const host = brokers.testbed.host();
@@ -106,11 +122,69 @@ export class CaseRunner {
     for (const version of new Set(specs.map(({ clientVersion }) => clientVersion)))
       await this.#testbed.fetchKafka(version);
     for (const { id } of specs) await this.#brokers.authorize(id);
+    const results = await (fault.lanes === undefined
+      ? this.#runRounds(specs, fault, environment)
+      : this.#runOverlapping(specs, fault.lanes, environment));
+    this.#isComplete = true;
+    return results;
+  }
+
+  async #runOverlapping(
+    specs: readonly ApplicationCase[],
+    lanes: readonly Lane[],
+    environment: Environment,
+  ): Promise<CaseResult[]> {
+    const { cluster } = this.#brokers;
+    if (cluster === undefined)
+      throw new Error('The fault "overlapping" needs the option isReplicated');
+    const addresses = { brokers: cluster.bootstrap, headgate: environment.bootstrap };
+    const fleet = new Fleet(this.#testbed, addresses);
+    const runs = specs.map(
+      (spec, index) => new CaseRun(spec, index, { ...environment, hosting: fleet }),
+    );
+    const { errors, attempt } = attempts();
+    // This process carries all connections, so its own delay is a silence that no event explains.
+    const delay = monitorEventLoopDelay();
+    try {
+      await fleet.launch(runs);
+      await Promise.all(runs.map((run) => attempt(run, () => run.setUp())));
+      delay.enable();
+      const stage = { cluster, deployment: this.#deploymentOf(runs), fleet, runs };
+      const events =
+        errors.size === 0
+          ? runEvents(lanes, stage)
+          : Promise.reject(new Error('No event ran, because the setup of a case failed.'));
+      await events.catch(() => {});
+      delay.disable();
+      const delayMs = Math.round(delay.max / 1e6);
+      const isVoid = delayMs >= SILENCE_MS_MIN;
+      this.#hasFailures ||= isVoid;
+      return await Promise.all(
+        runs.map(async (run) => {
+          await attempt(run, async () => {
+            await events;
+            await run.operate(events, 0, 1);
+            await awaitHealth(this.#instances, run.spec.id);
+            await run.operate(events, 1);
+          });
+          const result = await this.#finish(run, errors.get(run));
+          return isVoid
+            ? { ...result, voidReason: `The proxies stalled for ${delayMs} ms.` }
+            : result;
+        }),
+      );
+    } finally {
+      fleet.destroy();
+    }
+  }
+
+  async #runRounds(
+    specs: readonly ApplicationCase[],
+    fault: HeadgateFault,
+    environment: Environment,
+  ): Promise<CaseResult[]> {
     const runs = specs.map((spec, index) => new CaseRun(spec, index, environment));
-    const errors = new Map<CaseRun, string>();
-    const attempt = async (run: CaseRun, step: () => Promise<void>): Promise<void> => {
-      if (!errors.has(run)) await step().catch((error) => errors.set(run, errorMessage(error)));
-    };
+    const { errors, attempt } = attempts();
     await Promise.all(runs.map((run) => attempt(run, () => run.setUp())));
     // The cases wait for each other only while another strike is to come.
     const lastStrike = Math.max(0, fault.lengthsMs.length - 1);
@@ -131,7 +205,6 @@ export class CaseRunner {
       ),
       recovery,
     ]);
-    this.#isComplete = true;
     return results;
   }
 
@@ -145,7 +218,7 @@ export class CaseRunner {
 
   async #finish(run: CaseRun, error: string | undefined): Promise<CaseResult> {
     const { spec, observations } = run;
-    const journalError = await this.#recordSilentRemovals(run).catch(errorMessage);
+    const journalError = await this.#recordRemovals(run).catch(errorMessage);
     const verdict = judge(spec, observations);
     const violations = [
       ...verdict.violations,
@@ -163,8 +236,9 @@ export class CaseRunner {
   }
 
   /** No client can tell why it was removed, and a survival case may be removed for other reasons. */
-  async #recordSilentRemovals(run: CaseRun): Promise<undefined> {
-    if (!run.spec.hasTakeoverTimeout) return;
+  async #recordRemovals(run: CaseRun): Promise<undefined> {
+    const isOverlapping = run.spec.headgateFault.kind === 'overlapping';
+    if (!run.spec.hasTakeoverTimeout && !isOverlapping) return;
     let after: string | undefined = formatCursor(JOURNAL_START);
     while (after !== undefined) {
       const query = new URLSearchParams({ after, limit: `${JOURNAL_ENTRIES_MAX}` });
@@ -172,6 +246,7 @@ export class CaseRunner {
         `/groups/${run.spec.id}/journal?${query}`,
       );
       for (const removal of readSilentRemovals(page.entries)) run.record(removal);
+      for (const removal of isOverlapping ? readRemovals(page.entries) : []) run.record(removal);
       after = page.hasMore && page.cursor;
     }
   }
@@ -187,9 +262,13 @@ export class CaseRunner {
     runs: readonly CaseRun[],
   ): Promise<void> {
     const lengthMs = lengthsMs[round];
-    if (kind === 'none' || lengthMs === undefined) return;
+    if (kind === 'none' || kind === 'overlapping' || lengthMs === undefined) return;
     await sleep(FAULT_DELAY_MS);
-    const deployment = {
+    await injectFault(this.#deploymentOf(runs), kind, lengthMs);
+  }
+
+  #deploymentOf(runs: readonly CaseRun[]): Deployment {
+    return {
       instances: this.#instances,
       upstream: this.#brokers.upstream,
       start: (...hosts: readonly string[]) => this.#startHeadgate(...hosts),
@@ -203,7 +282,6 @@ export class CaseRunner {
         for (const run of runs) run.record({ type, at: Date.now() });
       },
     };
-    await injectFault(deployment, kind, lengthMs);
   }
 
   #startHeadgate(...hosts: readonly string[]): Promise<void> {
@@ -211,4 +289,18 @@ export class CaseRunner {
       ? this.#instances.start(...hosts)
       : this.#instances.startReleased(this.#release, ...hosts);
   }
+}
+
+/** Keeps the first error of each run, and skips that run's later steps. */
+function attempts(): {
+  readonly errors: ReadonlyMap<CaseRun, string>;
+  attempt(run: CaseRun, step: () => Promise<void>): Promise<void>;
+} {
+  const errors = new Map<CaseRun, string>();
+  return {
+    errors,
+    async attempt(run, step) {
+      if (!errors.has(run)) await step().catch((error) => errors.set(run, errorMessage(error)));
+    },
+  };
 }

@@ -18,6 +18,8 @@ import {
   type Store,
   type Timeouts,
 } from './application-case.ts';
+import { generateLanes } from './overlapping/events.ts';
+import { generateGroup } from './overlapping/generate-group.ts';
 
 const NAMES = [...'abcdefghijklmnop'];
 const INSTANCES_MAX = 4;
@@ -34,6 +36,8 @@ export const CYCLE_SIZE = BATCH_SIZE * BATCHES_PER_CYCLE;
 export const FIRST_TAKEOVER_SEED = 1_400_000_000;
 /** The takeovers of the cases from this seed on require no standby. The earlier ones always have a standby. */
 export const FIRST_OPTIONAL_STANDBY_SEED = 1_750_000_000;
+/** The cases from this seed on have the fault `overlapping`. */
+export const FIRST_OVERLAPPING_SEED = 2_110_000_000;
 /** A freeze is either too short for a removal or longer than the takeover timeout. */
 const FREEZE_RANGES_MS = [
   [500, 1900],
@@ -90,6 +94,10 @@ export function batchOf(seed: number): Batch {
   const cycle = Math.floor(seed / CYCLE_SIZE);
   // The complement is no case's seed.
   const chance = new Chance(~batch);
+  if (seed >= FIRST_OVERLAPPING_SEED) {
+    const lanes = generateLanes(chance);
+    return { broker: '4.4.0', headgateFault: { kind: 'overlapping', lengthsMs: [], lanes } };
+  }
   const kind = FAULT_KINDS[batch % BATCHES_PER_CYCLE] ?? chance.pick(OUTAGES);
   const strikes =
     kind === 'none' ? 0 : FAILOVERS.some((failover) => failover === kind) ? 1 : ROUNDS;
@@ -107,6 +115,8 @@ export function batchOf(seed: number): Batch {
 export function generateCase(seed: number): ApplicationCase {
   const chance = new Chance(seed);
   const { headgateFault } = batchOf(seed);
+  if (headgateFault.kind === 'overlapping')
+    return generateGroup(seed, seed % BATCH_SIZE, headgateFault);
   const isOutage = OUTAGES.some((kind) => kind === headgateFault.kind);
   const isSurvival = isOutage || (headgateFault.kind !== 'none' && chance.percent(30));
   const checks = isSurvival ? 'survival' : 'placement';

@@ -50,7 +50,9 @@ export class GroupView {
 
   /** Returns why the group has not settled, or undefined if it has. */
   get unsettledReason(): string | undefined {
-    return this.#spec.checks === 'placement' ? this.#findMisplacement() : this.#findAbsence();
+    if (this.#spec.checks === 'placement') return this.#findMisplacement();
+    const needsStandbys = this.#spec.headgateFault.kind === 'overlapping';
+    return this.#findAbsence() ?? (needsStandbys ? this.#findMissingCopy() : undefined);
   }
 
   /** Returns why not all threads of an instance are stable members, or undefined if they are. */
@@ -73,7 +75,7 @@ export class GroupView {
     return task && `task ${task} runs on ${this.ownersOf(task).length} threads`;
   }
 
-  #findMisplacement(): string | undefined {
+  #findMissingCopy(): string | undefined {
     const standbys = Math.min(this.#spec.standbys, this.#threads.size - 1);
     const assigned = [...this.#replicas.values()].flatMap(({ replicas }) => replicas);
     for (const [task, stores] of tasksOf(this.#spec)) {
@@ -81,6 +83,12 @@ export class GroupView {
       if (stores.some(hasChangelog) && assigned.filter((id) => id === task).length < standbys)
         return `task ${task} has no standby`;
     }
+    return undefined;
+  }
+
+  #findMisplacement(): string | undefined {
+    const missing = this.#findMissingCopy();
+    if (missing !== undefined) return missing;
     for (const [busy, busyThreads] of this.#threads) {
       const load = this.tasksOn(busy).length;
       for (const [idle, idleThreads] of this.#threads) {

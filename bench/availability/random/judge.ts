@@ -20,6 +20,7 @@ import {
   type SilentRemoval,
   type ThreadFailure,
 } from './observation.ts';
+import { type Allowance, findAllowances, findLiveRemoval } from './overlapping/live-removals.ts';
 import {
   findCauseOfSilence,
   findRemovalInFreeze,
@@ -63,6 +64,8 @@ class Judge {
   readonly #excused: Excuses = {};
   /** When each task was first taken from a frozen instance that still had it open. */
   readonly #takenAt = new Map<string, number>();
+  /** With overlapping events, these take the place of `takenAt`, whose excuse has no bound. */
+  readonly #allowances: readonly Allowance[];
   #moves = 0;
 
   constructor(spec: ApplicationCase, observations: readonly Observation[]) {
@@ -71,6 +74,7 @@ class Judge {
     this.#outputs = observations.filter((event) => event.type === 'output');
     const setUpAt = this.#events.find(({ type }) => type === 'settled')?.at ?? 0;
     this.#history = { spec, events: this.#events, outputs: this.#outputs, setUpAt };
+    this.#allowances = findAllowances(spec, this.#events, this.#outputs);
   }
 
   verdict(): Verdict {
@@ -79,6 +83,7 @@ class Judge {
     for (const [index, event] of this.#events.entries()) {
       if (event.type === 'exception') this.#checkDeath(event);
       else if (event.type === 'silentRemoval') this.#checkSilence(event, view);
+      else if (event.type === 'drained') this.#checkSafety(event, view);
       else if (checksPlacement) this.#check(event, view, () => this.#events.slice(index + 1));
       view.apply(event);
     }
@@ -126,8 +131,6 @@ class Judge {
       const kept = view.tasksOn(event.thread).filter((task) => event.active.includes(task));
       if (kept.length > 0)
         this.#violate(event, `Promise 3: a status stops the tasks ${kept} of ${event.thread}.`);
-    } else if (event.type === 'drained' && view.tasksOn(event.name).length > 0) {
-      this.#violate(event, `The drain ended while ${event.name} ran ${view.tasksOn(event.name)}.`);
     } else if (event.type === 'close' && this.#isRemoved(event, event.at))
       excuse(this.#excused, 'takeoverTimeout');
     else if (event.type === 'close' && event.cause === 'revoked') this.#checkMove(event);
@@ -139,14 +142,27 @@ class Judge {
     }
   }
 
+  /** Headgate reports an instance that it has removed as safe, although that may still run its tasks. */
+  #checkSafety(drained: Observation & { readonly name: string }, view: GroupView): void {
+    const { name, at } = drained;
+    const tasks = view.tasksOn(name);
+    if (tasks.length === 0) return;
+    const openedAt = this.#events.findLast(
+      (event) => event.type === 'open' && event.name === name && event.at <= at,
+    )?.at;
+    const removal = findLiveRemoval(name, openedAt ?? 0, at, this.#events);
+    const text = `The drain ended while ${name} ran ${tasks}.`;
+    this.#violate(drained, text, removal && 'removedMemberRuns');
+  }
+
   #checkSilence(removal: SilentRemoval, view: GroupView): void {
     const { name, at } = removal;
     const cause = findCauseOfSilence(removal, this.#events);
-    const text = `Promise 1: ${name} was removed for a silence that no kill or freeze explains.`;
+    const text = `Promise 1: ${name} was removed for a silence that no kill, freeze or cut explains.`;
     this.#violate(removal, text, cause && 'takeoverTimeout');
     if (isRefutedByOutput(removal, this.#outputs))
       this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
-    if (cause?.type !== 'freeze') return;
+    if (cause?.type !== 'freeze' || this.#spec.headgateFault.kind === 'overlapping') return;
     for (const task of view.tasksOn(name)) this.#takenAt.set(task, this.#takenAt.get(task) ?? at);
   }
 
@@ -221,6 +237,8 @@ class Judge {
   #checkOutput(outputs: readonly Output[], isLogged: boolean): void {
     let next = 0;
     let isOverwritten = false;
+    const unused = this.#allowances.filter(({ task }) => task === outputs[0]?.task);
+    let allowed = 0;
     for (const output of outputs) {
       const { task, stream, offset, count } = output;
       const surplus = isLogged && count !== undefined ? count - (offset + 1) : 0;
@@ -230,7 +248,12 @@ class Judge {
         isOverwritten = true;
         excuse(this.#excused, 'takeoverTimeout');
       }
-      const isLost = offset > next || (surplus < 0 && !isOverwritten);
+      while (-surplus > allowed && (unused[0]?.at ?? Infinity) < output.at) {
+        const [{ records, exception }] = unused.splice(0, 1) as [Allowance];
+        allowed = Math.min(-surplus, allowed + records);
+        excuse(this.#excused, exception);
+      }
+      const isLost = offset > next || (-surplus > allowed && !isOverwritten);
       if (isLost || (this.#spec.exactlyOnce && (offset < next || surplus > 0))) {
         const found = `offset ${offset} and count ${count}, where offset ${next} was due`;
         this.#violate(output, `The output "${stream}" of task ${task} has ${found}.`);

@@ -1,3 +1,6 @@
+import type { Peer } from './overlapping/links.ts';
+import type { RemovalException } from './overlapping/live-removals.ts';
+
 type OfInstance = { readonly at: number; readonly name: string };
 type OfThread = OfInstance & { readonly thread: string };
 
@@ -44,6 +47,20 @@ export type WindowsClosed = {
 
 export type Freeze = OfInstance & { readonly type: 'freeze'; readonly lengthMs: number };
 
+/** The instance's connections to a peer are reset or held for this time. */
+export type Cut = OfInstance & {
+  readonly type: 'cut';
+  readonly from: Peer;
+  readonly lengthMs: number;
+};
+
+/** Headgate has removed a member at any timeout. Only the fault `overlapping` records this. */
+export type Removal = OfInstance & {
+  readonly type: 'removal';
+  readonly memberId: string;
+  readonly exception: RemovalException;
+};
+
 /** Headgate has removed the members of an instance at the takeover timeout. */
 export type SilentRemoval = OfInstance & {
   readonly type: 'silentRemoval';
@@ -52,14 +69,23 @@ export type SilentRemoval = OfInstance & {
   readonly citesChangelogs?: true;
 };
 
-/** What an application has observed, or what was done to it. Only a `SilentRemoval` comes from Headgate's reports. */
+/** What an application has observed, or what was done to it. Only the removals come from Headgate's reports. */
 export type Observation =
   | Close
   | Output
   | Restoration
   | WindowsClosed
   | Freeze
+  | Cut
+  | Removal
   | SilentRemoval
+  /** An event of the fault `overlapping`, and the broker, Headgate instances or JVM that it strikes. */
+  | {
+      readonly type: 'eventBegins' | 'eventEnds';
+      readonly at: number;
+      readonly kind: string;
+      readonly subject: string;
+    }
   /** A record has begun to keep the thread from polling. */
   | (OfThread & { readonly type: 'blocked' })
   | (OfThread & { readonly type: 'open'; readonly task: string })

@@ -1,6 +1,7 @@
 import type { JournalEntry } from '../../../actors/ports.ts';
 import { HANDOVER_MS_MAX, NO_WRITES_MS_MIN, SILENCE_MS_MIN, WAKE_UP_MS_MAX } from './limits.ts';
 import {
+  type Cut,
   type Freeze,
   findDisruption,
   type Observation,
@@ -10,6 +11,10 @@ import {
 
 const REMOVAL_REASON = /^(\S+) was removed because its process was silent for /;
 const CHANGELOG_EVIDENCE = ', and wrote nothing';
+
+export function instanceNameOf(clientId: string): string {
+  return clientId.replace(/-StreamThread.*/, '');
+}
 
 /** Returns the journal's removals for silence, once for all members of a process. */
 export function readSilentRemovals(
@@ -24,7 +29,7 @@ export function readSilentRemovals(
       const member = events
         .filter((event) => event.type === 'memberRemoved')
         .find((event) => event.member.memberId === memberId)?.member;
-      const name = member?.clientId.replace(/-StreamThread.*/, '') ?? memberId;
+      const name = member === undefined ? memberId : instanceNameOf(member.clientId);
       const memberIds = [...(removals.get(name)?.memberIds ?? []), memberId];
       removals.set(name, {
         type: 'silentRemoval',
@@ -38,7 +43,7 @@ export function readSilentRemovals(
   });
 }
 
-/** Returns the kill or freeze of the removed process that explains its silence. The events must be in order. */
+/** Returns the kill, freeze or cut of the removed process that explains its silence. The events must be in order. */
 export function findCauseOfSilence(
   { name, at, memberIds }: SilentRemoval,
   events: readonly Observation[],
@@ -49,7 +54,7 @@ export function findCauseOfSilence(
       ?.at ?? Infinity;
   return own.findLast((event) => {
     if (at - event.at < SILENCE_MS_MIN) return false;
-    if (event.type === 'freeze')
+    if (event.type === 'freeze' || event.type === 'cut')
       return event.lengthMs >= SILENCE_MS_MIN && at <= endOf(event) + WAKE_UP_MS_MAX;
     // A kill does not explain the removal of a later run of its instance.
     return event.type === 'kill' && joinedAt <= event.at;
@@ -93,6 +98,6 @@ export function frozenMs(
     .reduce((sum, ms) => sum + ms, 0);
 }
 
-function endOf({ at, lengthMs }: Freeze): number {
+function endOf({ at, lengthMs }: Freeze | Cut): number {
   return at + lengthMs;
 }

@@ -1,6 +1,7 @@
 import type { ExceptionId } from '../../../test/support/exceptions.ts';
 import type { ApplicationCase } from './application-case.ts';
 import { findDisruption, type Observation, type ThreadFailure } from './observation.ts';
+import { endOfSilence, findLiveRemoval } from './overlapping/live-removals.ts';
 import { findRemovalInFreeze } from './silent-removals.ts';
 
 /** The producer's default, which only cases in direct mode vary. */
@@ -32,6 +33,11 @@ export function excuseOfDeath(
   const wasSilent = findRemovalInFreeze({ name, at }, events) !== undefined;
   if (wasSilent && start?.isDirect === false && AFTER_REMOVAL.test(message))
     return 'takeoverTimeout';
+  const removal = findLiveRemoval(name, 0, at, events);
+  const noticesRemoval =
+    removal !== undefined && at <= endOfSilence(name, removal.at, events) + REMOVAL_NOTICE_MS_MAX;
+  if (noticesRemoval && start?.isDirect === false && AFTER_REMOVAL.test(message))
+    return removal.exception;
   if (checks !== 'survival') return undefined;
   if (headgateFault.kind === 'standalone' && message.includes('MissingSourceTopicException')) {
     const first = earlier.find(

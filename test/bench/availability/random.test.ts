@@ -747,7 +747,7 @@ describe('the judge of applications', () => {
           removal('a', 20),
         ]);
         expect(violations.join()).to.include(
-          'a was removed for a silence that no kill or freeze explains',
+          'a was removed for a silence that no kill, freeze or cut explains',
         );
       });
     }
@@ -818,7 +818,7 @@ describe('the judge of applications', () => {
       expect(textOf([freeze('a', 17.5, 9), output(17, 0), ...removals])).to.include(
         'but had output',
       );
-      expect(textOf([...outage, ...removals])).to.include('no kill or freeze explains');
+      expect(textOf([...outage, ...removals])).to.include('no kill, freeze or cut explains');
     });
 
     it('reads one removal for all members of a process from the journal', () => {

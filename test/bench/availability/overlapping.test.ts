@@ -1,0 +1,220 @@
+import { createHash } from 'node:crypto';
+import { expect } from 'chai';
+import type { ApplicationCase } from '../../../bench/availability/random/application-case.ts';
+import {
+  BATCH_SIZE,
+  batchOf,
+  FIRST_OVERLAPPING_SEED,
+  generateCase,
+} from '../../../bench/availability/random/generate-case.ts';
+import { GroupView } from '../../../bench/availability/random/group-view.ts';
+import { judge } from '../../../bench/availability/random/judge.ts';
+import type { Observation } from '../../../bench/availability/random/observation.ts';
+import { EVENT_KINDS, nameOf } from '../../../bench/availability/random/overlapping/events.ts';
+import { readRemovals } from '../../../bench/availability/random/overlapping/live-removals.ts';
+import { batchesOf } from '../../search/search-applications.ts';
+
+describe('the fault overlapping', () => {
+  const batches = Array.from({ length: 20 }, (_, batch) =>
+    Array.from({ length: BATCH_SIZE }, (_, index) =>
+      generateCase(FIRST_OVERLAPPING_SEED + BATCH_SIZE * batch + index),
+    ),
+  );
+  const lanesOf = ([first]: readonly ApplicationCase[]) => first?.headgateFault.lanes ?? [];
+
+  it('leaves the earlier seeds their cases', () => {
+    const seeds = [1, 35_358, 1_400_000_000, 1_750_000_000, FIRST_OVERLAPPING_SEED - 70];
+    const cases = seeds.flatMap((seed) =>
+      Array.from({ length: 70 }, (_, index) => generateCase(seed + index)),
+    );
+    expect(createHash('sha1').update(JSON.stringify(cases)).digest('hex')).to.equal(
+      '4b030541a609e939e6a3fd787bfc708c6f86f15f',
+    );
+  });
+
+  it('ends a search of earlier seeds before its first seed', () => {
+    const { kind } = batchOf(FIRST_OVERLAPPING_SEED - 1).headgateFault;
+    const seeds = [...batchesOf(FIRST_OVERLAPPING_SEED - 2, 10, [kind])].flat();
+    expect(seeds).to.deep.equal([FIRST_OVERLAPPING_SEED - 2, FIRST_OVERLAPPING_SEED - 1]);
+  });
+
+  it('gives the groups of a batch the same events, and other batches other ones', () => {
+    const faults = batches.flat().map(({ headgateFault }) => JSON.stringify(headgateFault));
+    expect(new Set(faults).size).to.equal(batches.length);
+  });
+
+  it('has every kind of event within 20 batches', () => {
+    const kinds = batches.flatMap((batch) => lanesOf(batch).flat().map(nameOf));
+    expect([...new Set(kinds)]).to.have.members(EVENT_KINDS.map(nameOf));
+  });
+
+  it('takes brokers down in only one lane, and freezes no JVM for a session', () => {
+    for (const lanes of batches.map(lanesOf)) {
+      expect(lanes.filter((lane) => lane.some(({ part }) => part === 'broker'))).to.have.length(1);
+      for (const { part, action, lengthMs } of lanes.flat())
+        if (part === 'jvm' && action === 'freeze') expect(lengthMs).to.be.at.most(30_000);
+    }
+  });
+
+  it('keeps three or four JVMs, also during a rollout', () => {
+    for (const lanes of batches.map(lanesOf)) {
+      let jvms = 3;
+      for (const { action } of lanes.flat()) {
+        jvms += Number(action === 'scaleOut') - Number(action === 'scaleIn');
+        expect(jvms + Number(action === 'rollout')).to.be.within(3, 4);
+      }
+    }
+  });
+
+  it('has the same kinds of group in every batch', () => {
+    for (const batch of batches) {
+      const count = (accepts: (spec: ApplicationCase) => unknown) => batch.filter(accepts).length;
+      expect(count(({ mode }) => mode === 'direct')).to.be.at.least(3);
+      expect(count(({ hasTakeoverTimeout }) => hasTakeoverTimeout)).to.be.within(2, 3);
+      expect(count(({ exactlyOnce }) => exactlyOnce)).to.be.within(2, 3);
+      expect(count(({ slowMs }) => slowMs)).to.be.at.least(1);
+      expect(count(({ skipsFailedWrites }) => skipsFailedWrites)).to.equal(0);
+      expect(count(({ subtopologies }) => subtopologies[0]?.[0]?.history === 'large')).to.equal(5);
+      const [strict, ...others] = batch.filter(({ keepsSessions }) => keepsSessions);
+      expect(others).to.deep.equal([]);
+      expect(strict).to.deep.include({ exactlyOnce: false, timeouts: {} });
+      expect(strict).not.to.have.property('hasTakeoverTimeout');
+    }
+  });
+});
+
+describe('the judge of overlapping events', () => {
+  const spec: ApplicationCase = {
+    ...generateCase(FIRST_OVERLAPPING_SEED + 2),
+    subtopologies: [[{ kind: 'keyValue', history: 'large', inMemory: false }]],
+    partitions: 2,
+  };
+  const on = (name: string, seconds: number) => ({ name, thread: `${name}-1`, at: seconds * 1000 });
+  const joined = (name: string, task: string): Observation[] => [
+    { type: 'start', isDirect: true, ...on(name, 0) },
+    { type: 'membership', state: 'STABLE', memberId: `m-${name}`, ...on(name, 0) },
+    { type: 'open', task, ...on(name, 0) },
+  ];
+  const group = [...joined('a', '0_0'), ...joined('b', '0_1')];
+  const cut: Observation = { type: 'cut', from: 'both', lengthMs: 20_000, ...on('a', 10) };
+  const removal: Observation = {
+    type: 'removal',
+    memberId: 'm-a',
+    exception: 'takeoverTimeout',
+    ...on('a', 14),
+  };
+  const lost: Observation = { type: 'close', task: '0_0', cause: 'lost', ...on('a', 31) };
+  /** One record a second, first from `a`. Each entry lowers the count from its second on. */
+  const outputs = (task: string, losses: Record<number, number>): Observation[] => {
+    let deficit = 0;
+    return Array.from({ length: 100 }, (_, offset) => {
+      deficit += losses[offset] ?? 0;
+      const name = task === '0_0' && offset < 10 ? 'a' : 'b';
+      const count = offset + 1 - deficit;
+      return { type: 'output', task, stream: '0-keyValue0', offset, count, ...on(name, offset) };
+    });
+  };
+  const verdictOf = (observations: Observation[], changes: Partial<ApplicationCase> = {}) =>
+    judge({ ...spec, ...changes }, [...group, ...observations]);
+
+  it('excuses a count that is too low by the records of the time of a removal, once', () => {
+    expect(verdictOf([cut, removal, lost, ...outputs('0_0', { 50: 32 })])).to.deep.include({
+      violations: [],
+      excused: { takeoverTimeout: 1 },
+    });
+  });
+
+  for (const [title, observations, changes] of [
+    ['by more than those records', [cut, removal, lost, ...outputs('0_0', { 50: 33 })]],
+    ['a second time', [cut, removal, lost, ...outputs('0_0', { 50: 5, 70: 1 })]],
+    ['before the removal', [cut, removal, lost, ...outputs('0_0', { 12: 1 })]],
+    ['for a task of another instance', [cut, removal, lost, ...outputs('0_1', { 50: 1 })]],
+    ['after a cut without a removal', [cut, lost, ...outputs('0_0', { 50: 1 })]],
+    [
+      'after the removal of a killed instance',
+      [{ type: 'kill', ...on('a', 10) }, removal, ...outputs('0_0', { 50: 1 })],
+    ],
+    [
+      'in the group that keeps its sessions',
+      [cut, removal, lost, ...outputs('0_0', { 50: 1 })],
+      { keepsSessions: true },
+    ],
+    [
+      'under exactly-once',
+      [cut, removal, lost, ...outputs('0_0', { 50: 1 })],
+      { exactlyOnce: true },
+    ],
+  ] as const) {
+    it(`rejects a count that falls ${title}`, () => {
+      const { violations } = verdictOf([...observations], changes);
+      expect(violations).to.have.length(1);
+      expect(violations[0]).to.contain('The output "0-keyValue0"');
+    });
+  }
+
+  it('accepts a cut as the cause of a silence, but only while it lasts', () => {
+    const silence = (seconds: number): Observation => ({
+      type: 'silentRemoval',
+      memberIds: ['m-a'],
+      ...on('a', seconds),
+    });
+    expect(verdictOf([cut, silence(14)]).violations).to.deep.equal([]);
+    expect(verdictOf([cut, silence(35)]).violations.join()).to.contain('for a silence');
+  });
+
+  it('rejects a safe drain with an open task, unless the instance was removed since it opened that', () => {
+    const drained: Observation = { type: 'drained', ...on('a', 20) };
+    const reopened: Observation = { type: 'open', task: '0_1', ...on('a', 18) };
+    expect(verdictOf([drained]).violations.join()).to.contain('The drain ended while a ran 0_0');
+    expect(verdictOf([removal, reopened, drained]).violations).to.have.length(1);
+    expect(verdictOf([removal, drained])).to.deep.include({
+      violations: [],
+      excused: { removedMemberRuns: 1 },
+    });
+  });
+
+  it("excuses a removed member's documented death only through the gateway, and only soon after", () => {
+    const message = 'Consumer is not subscribed to any topics';
+    const death = (seconds: number): Observation => ({
+      type: 'exception',
+      message,
+      ...on('a', seconds),
+    });
+    const inGateway = group.map((event) => ({ ...event, isDirect: false }));
+    expect(judge(spec, [...inGateway, cut, removal, death(31)]).violations).to.deep.equal([]);
+    expect(judge(spec, [...inGateway, cut, removal, death(80)]).violations).to.have.length(1);
+    expect(verdictOf([cut, removal, death(31)]).violations).to.have.length(1);
+  });
+
+  it('lets a group settle only when it has its standbys', () => {
+    const view = new GroupView(spec);
+    const standby = (name: string, task: string): Observation => ({
+      type: 'assignment',
+      active: [],
+      replicas: [task],
+      isReady: true,
+      ...on(name, 1),
+    });
+    for (const event of [...group, standby('b', '0_0')]) view.apply(event);
+    expect(view.unsettledReason).to.equal('task 0_1 has no standby');
+    view.apply(standby('a', '0_1'));
+    expect(view.unsettledReason).to.equal(undefined);
+  });
+
+  it('reads only the removals for a timeout from the journal', () => {
+    const member = {
+      memberId: 'm-a',
+      name: 'a',
+      instanceId: null,
+      clientId: 'a-StreamThread-1-consumer',
+      clientHost: '/127.0.0.1',
+      processId: 'p',
+    };
+    const events = (['left', 'disconnected'] as const).map(
+      (reason) => ({ type: 'memberRemoved', member, reason, text: '' }) as const,
+    );
+    expect(readRemovals([{ atMs: 5, events }])).to.deep.equal([
+      { type: 'removal', at: 5, name: 'a', memberId: 'm-a', exception: 'disconnectTimeout' },
+    ]);
+  });
+});

@@ -1,0 +1,41 @@
+import { tmpdir } from 'node:os';
+import { expect } from 'chai';
+import { type CaseResult, CaseRunner } from '../../bench/availability/random/case-runner.ts';
+import {
+  BATCH_SIZE,
+  FIRST_OVERLAPPING_SEED,
+  generateCase,
+} from '../../bench/availability/random/generate-case.ts';
+import { extendedSuite } from '../support/extended.ts';
+import { haproxySkipReason } from '../support/ha/haproxy.ts';
+import { requireKafka, skipOrFail } from '../support/prerequisites.ts';
+
+extendedSuite('real applications under overlapping faults of brokers, Headgate and JVMs', () => {
+  const cases = Array.from({ length: BATCH_SIZE }, (_, index) =>
+    generateCase(FIRST_OVERLAPPING_SEED + index),
+  );
+  let runner: CaseRunner | undefined;
+  let results: readonly CaseResult[] = [];
+
+  before(async function () {
+    this.timeout(40 * 60_000);
+    requireKafka(this);
+    skipOrFail(this, haproxySkipReason());
+    runner = await CaseRunner.create(tmpdir(), '4.4.0', { isReplicated: true });
+    results = await runner.run(cases);
+  });
+
+  after(() => runner?.destroy());
+
+  for (const [index, { id, headgateFault }] of cases.entries()) {
+    it(`lose no record of ${id}, whose group recovers`, () => {
+      const { violations, voidReason, observations } = results[index] ?? expect.fail();
+      expect({ violations, voidReason }, `The logs are in ${runner?.logDir}`).to.deep.equal({
+        violations: [],
+        voidReason: undefined,
+      });
+      const ended = observations.filter(({ type }) => type === 'eventEnds');
+      expect(ended).to.have.length(headgateFault.lanes?.flat().length ?? 0);
+    });
+  }
+});
