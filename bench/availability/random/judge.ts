@@ -157,12 +157,13 @@ class Judge {
 
   #checkSilence(removal: SilentRemoval, view: GroupView): void {
     const { name, at } = removal;
-    const cause = findCauseOfSilence(removal, this.#events);
+    const isOverlapping = this.#spec.headgateFault.kind === 'overlapping';
+    const cause = findCauseOfSilence(removal, this.#events, isOverlapping);
     const text = `Promise 1: ${name} was removed for a silence that no kill, freeze or cut explains.`;
     this.#violate(removal, text, cause && 'takeoverTimeout');
     if (isRefutedByOutput(removal, this.#outputs))
       this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
-    if (cause?.type !== 'freeze' || this.#spec.headgateFault.kind === 'overlapping') return;
+    if (cause?.type !== 'freeze' || isOverlapping) return;
     for (const task of view.tasksOn(name)) this.#takenAt.set(task, this.#takenAt.get(task) ?? at);
   }
 

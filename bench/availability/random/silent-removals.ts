@@ -43,10 +43,16 @@ export function readSilentRemovals(
   });
 }
 
-/** Returns the kill, freeze or cut of the removed process that explains its silence. The events must be in order. */
+/**
+ * Returns the kill, freeze or cut of the removed process that explains its silence.
+ *
+ * @param events The case's observations, in order.
+ * @param mayExitWithoutLeave Whether a stop counts too, because the JVM exits when its close times out.
+ */
 export function findCauseOfSilence(
   { name, at, memberIds }: SilentRemoval,
   events: readonly Observation[],
+  mayExitWithoutLeave = false,
 ): Observation | undefined {
   const own = events.filter((event) => 'name' in event && event.name === name);
   const joinedAt =
@@ -57,7 +63,8 @@ export function findCauseOfSilence(
     if (event.type === 'freeze' || event.type === 'cut')
       return event.lengthMs >= SILENCE_MS_MIN && at <= endOf(event) + WAKE_UP_MS_MAX;
     // A kill does not explain the removal of a later run of its instance.
-    return event.type === 'kill' && joinedAt <= event.at;
+    const hasEnded = event.type === 'kill' || (event.type === 'stopped' && mayExitWithoutLeave);
+    return hasEnded && joinedAt <= event.at;
   });
 }
 

@@ -162,6 +162,14 @@ describe('the judge of overlapping events', () => {
     expect(verdictOf([cut, silence(35)]).violations.join()).to.contain('for a silence');
   });
 
+  it('accepts the exit of a JVM as the cause of a silence, because its close may have timed out', () => {
+    const silence: Observation = { type: 'silentRemoval', memberIds: ['m-a'], ...on('a', 14) };
+    const exit: Observation = { type: 'stopped', ...on('a', 10) };
+    expect(verdictOf([exit, silence]).violations).to.deep.equal([]);
+    const headgateFault = { kind: 'none', lengthsMs: [] } as const;
+    expect(verdictOf([exit, silence], { headgateFault }).violations).to.have.length(1);
+  });
+
   it('rejects a safe drain with an open task, unless the instance was removed since it opened that', () => {
     const drained: Observation = { type: 'drained', ...on('a', 20) };
     const reopened: Observation = { type: 'open', task: '0_1', ...on('a', 18) };
