@@ -40,7 +40,6 @@ describe('a drain of 100 of 250 instances whose warm-ups never catch up', () => 
       'group.streams.initial.rebalance.delay.ms': '3000',
       'group.streams.assignment.interval.ms': '1000',
     });
-    await createTopics(connection, { in: 3_000, other: 2 });
     const client = await WireClient.connect(running.address.port);
     /** Sends a heartbeat for each member, and returns the intervals in the responses. */
     const heartbeat = async (groupId: string, members: readonly SimulatedMember[], lag: number) => {
@@ -67,6 +66,9 @@ describe('a drain of 100 of 250 instances whose warm-ups never catch up', () => 
         },
         { timeoutMs: 50_000 },
       );
+    // All members join before the topic exists, so that the first assignment needs no warm-up.
+    await heartbeat('large', fleet, 0);
+    await createTopics(connection, { in: 3_000, other: 2 });
     await settle(0, 0);
 
     const processIds = Array.from({ length: 100 }, (_, index) => `p${index}`);
