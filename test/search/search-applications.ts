@@ -47,7 +47,9 @@ export async function searchApplications(
       for (const seeds of batchesOf(firstSeed, count, search.faults)) {
         const batch = batchOf(seeds[0]);
         if (batch.broker !== broker) continue;
-        created ??= CaseRunner.create(tmpdir(), broker, { ...search, isReplicated });
+        // No check bounds a pause among overlapping faults, so a reader needs the logs to trace one.
+        const options = { ...search, isReplicated, keepsAllLogs: isReplicated };
+        created ??= CaseRunner.create(tmpdir(), broker, options);
         runner = await created;
         const { kind, lengthsMs } = batch.headgateFault;
         const lengths = lengthsMs.map((ms) => `, ${(ms / 1000).toFixed(1)} s`).join('');
@@ -88,6 +90,7 @@ async function runBatch(
       .flatMap((result) => result.observations)
       .filter(({ type }) => type === 'output');
     tally.count('output records', outputs.length);
+    console.log(`The logs are in ${runner.logDir}.`);
   }
   for (const [index, { violations, excused }] of results.entries()) {
     const flags = `--applications 1 --seed ${seeds[index]}${options}`;

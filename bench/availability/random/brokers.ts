@@ -2,7 +2,11 @@ import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseProperties } from '../../../src/config/properties.ts';
 import { TrafficMeter } from '../../../test/support/gateway/traffic-meter.ts';
-import { type KafkaCluster, startKafkaCluster } from '../../../test/support/kafka/cluster.ts';
+import {
+  copyBrokerLogs,
+  type KafkaCluster,
+  startKafkaCluster,
+} from '../../../test/support/kafka/cluster.ts';
 import {
   applicationAcls,
   GATEWAY_ACLS,
@@ -14,7 +18,7 @@ import { Testbed } from '../testbed.ts';
 import type { BrokerVersion } from './application-case.ts';
 import { openBrokerProxy } from './overlapping/links.ts';
 
-const BROKER_IDS = [1, 2, 3];
+const SECURED_BROKERS = 3;
 
 /** The Kafka cluster of a run, and a testbed whose JVMs connect to it. */
 export type Brokers = {
@@ -63,7 +67,7 @@ export async function startPlaintextBroker(keep: string, version: BrokerVersion)
 
 /** Starts three brokers with SASL_SSL and ACLs. Headgate and the applications get the documented rights. */
 export async function startSecuredBrokers(keep: string, version: BrokerVersion): Promise<Brokers> {
-  const cluster = await startSecureCluster(version, {}, BROKER_IDS.length);
+  const cluster = await startSecureCluster(version, {}, SECURED_BROKERS);
   try {
     await cluster.addAcls('headgate', [...GATEWAY_ACLS, ...STORE_ACLS]);
     await cluster.addAcls('alice', [
@@ -96,10 +100,8 @@ export async function startReplicatedBrokers(
   keep: string,
   version: BrokerVersion,
 ): Promise<Brokers> {
-  const cluster = await startKafkaCluster(version, {
-    'num.network.threads': 2,
-    'num.io.threads': 3,
-  });
+  const settings = { 'num.network.threads': 2, 'num.io.threads': 3 };
+  const cluster = await startKafkaCluster(version, settings, { keepLogsIn: keep });
   try {
     const access = { bootstrap: cluster.bootstrap };
     const testbed = new Testbed({ cluster: access, port: 0, records: 0, keep, savesCpu: true });
@@ -127,8 +129,7 @@ async function stopCluster(
   cluster: Pick<KafkaCluster, 'directory' | 'stop'>,
   testbed: Testbed,
 ): Promise<void> {
-  for (const id of BROKER_IDS)
-    keepLog(join(cluster.directory, `${id}`), testbed.logFile(`broker${id}`));
+  copyBrokerLogs(cluster.directory, testbed.logDir);
   testbed.destroy();
   await cluster.stop();
 }

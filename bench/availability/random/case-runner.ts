@@ -50,6 +50,8 @@ export type RunnerOptions = {
   readonly isSecured?: boolean;
   /** Three plaintext brokers replace it, as the fault `overlapping` needs. */
   readonly isReplicated?: boolean;
+  /** Keeps the logs, journals and observations of the cases that pass too. */
+  readonly keepsAllLogs?: boolean;
 };
 
 /** Runs applications through HAProxy and three Headgate instances. */
@@ -58,27 +60,30 @@ export class CaseRunner {
   readonly #instances: InstanceSet;
   readonly #brokers: Brokers;
   readonly #release: Release | undefined;
+  readonly #keepsAllLogs: boolean;
   #hasFailures = false;
   /** False until a batch has ended, so that an error or an interruption keeps the logs too. */
   #isComplete = false;
 
-  private constructor(brokers: Brokers, instances: InstanceSet, release: Release | undefined) {
+  private constructor(brokers: Brokers, instances: InstanceSet, options: RunnerOptions) {
     this.#testbed = brokers.testbed;
     this.#brokers = brokers;
     this.#instances = instances;
-    this.#release = release;
+    this.#release = options.release;
+    this.#keepsAllLogs = options.keepsAllLogs ?? false;
   }
 
   /** @param keep The folder in which the logs are kept if a case fails. */
   static async create(
     keep: string,
     version: BrokerVersion,
-    { release, isSecured, isReplicated }: RunnerOptions = {},
+    options: RunnerOptions = {},
   ): Promise<CaseRunner> {
+    const { isSecured, isReplicated } = options;
     const startPlaintext = isReplicated ? startReplicatedBrokers : startPlaintextBroker;
     const brokers = await (isSecured ? startSecuredBrokers : startPlaintext)(keep, version);
     const instances = await InstanceSet.create({ flags: brokers.gatewayFlags, hasBalancer: true });
-    const runner = new CaseRunner(brokers, instances, release);
+    const runner = new CaseRunner(brokers, instances, options);
     const host = brokers.testbed.host();
     const config = { 'message.timestamp.type': 'LogAppendTime' };
     try {
@@ -212,7 +217,7 @@ export class CaseRunner {
     writeFileSync(this.#testbed.logFile('headgate'), `${this.#instances.log.join('\n')}\n`);
     this.#testbed.isInterrupted = true;
     await Promise.all([this.#brokers.stop(), this.#instances.destroy()]);
-    if (this.#isComplete && !this.#hasFailures)
+    if (this.#isComplete && !this.#hasFailures && !this.#keepsAllLogs)
       rmSync(this.logDir, { recursive: true, force: true });
   }
 
@@ -225,8 +230,8 @@ export class CaseRunner {
       ...[error, journalError].flatMap((text) => text ?? []),
     ];
     for (const violation of violations) run.log(violation);
-    if (violations.length > 0) {
-      this.#hasFailures = true;
+    this.#hasFailures ||= violations.length > 0;
+    if (violations.length > 0 || this.#keepsAllLogs) {
       writeCase(join(this.logDir, `${spec.id}.json.gz`), run);
       const journal = await this.#readJournal(spec.id).catch(errorMessage);
       writeFileSync(this.#testbed.logFile(`${spec.id}-journal`), journal);

@@ -1,6 +1,7 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { freePorts, projectRoot, run, withFreePorts } from '../oracle.ts';
 
 const CLUSTER_SCRIPT = join(projectRoot, 'test/oracle/cluster.sh');
@@ -34,22 +35,37 @@ export type KafkaCluster = {
   stop(): Promise<void>;
 };
 
-/** Starts a KRaft cluster on loopback. A failed start leaves no processes or files behind. */
+type ClusterOptions = {
+  readonly brokerCount: number;
+  readonly secure: boolean;
+  /** If the start fails, the brokers' logs are copied to a new folder in this one. */
+  readonly keepLogsIn?: string | undefined;
+};
+
+/** Starts a KRaft cluster on loopback. A failed start leaves no processes or data behind. */
 export function startKafkaCluster(
   version: string,
   settings: Record<string, string | number> = {},
-  { brokerCount = 3, secure = false } = {},
+  { brokerCount = 3, secure = false, keepLogsIn }: Partial<ClusterOptions> = {},
 ): Promise<KafkaCluster> {
   return withFreePorts(brokerCount * PORTS_PER_BROKER, (basePort) =>
-    startOnPorts(basePort, version, settings, { brokerCount, secure }),
+    startOnPorts(basePort, version, settings, { brokerCount, secure, keepLogsIn }),
   );
+}
+
+/** Copies the log of each broker that has one to `brokerID.log` in a folder. */
+export function copyBrokerLogs(clusterDirectory: string, folder: string): void {
+  for (const id of readdirSync(clusterDirectory)) {
+    const log = join(clusterDirectory, id, 'broker.log');
+    if (existsSync(log)) copyFileSync(log, join(folder, `broker${id}.log`));
+  }
 }
 
 async function startOnPorts(
   basePort: number,
   version: string,
   settings: Record<string, string | number>,
-  { brokerCount, secure }: { readonly brokerCount: number; readonly secure: boolean },
+  { brokerCount, secure, keepLogsIn }: ClusterOptions,
 ): Promise<KafkaCluster> {
   const directory = mkdtempSync(join(tmpdir(), 'headgate-kafka-cluster-'));
 
@@ -81,8 +97,11 @@ async function startOnPorts(
       ...pairs,
     );
   } catch (error) {
+    const logDir = keepLogsIn && mkdtempSync(join(keepLogsIn, 'brokers-'));
+    if (logDir) copyBrokerLogs(directory, logDir);
     await stop();
-    throw error;
+    if (!logDir) throw error;
+    throw new Error(`${errorMessage(error)}\nThe logs are kept in ${logDir}.`, { cause: error });
   }
 
   const addresses = Array.from(
