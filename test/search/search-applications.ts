@@ -7,6 +7,7 @@ import {
   FIRST_OVERLAPPING_SEED,
   generateCase,
 } from '../../bench/availability/random/generate-case.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { KAFKA_TOOLS, missingTool } from '../support/prerequisites.ts';
 import type { SearchLimits, Tally } from './tally.ts';
@@ -29,18 +30,21 @@ export async function searchApplications(
   const versions = isReplicated ? [batchOf(firstSeed).broker] : BROKER_VERSIONS;
   let runner: CaseRunner | undefined;
   let created: Promise<CaseRunner> | undefined;
-  for (const signal of ['SIGINT', 'SIGTERM']) {
-    process.once(signal, () => {
-      console.log(`Interrupted.\n${tally.format()}`);
-      // Brokers that are still starting would outlive this process.
-      void Promise.resolve(created)
-        .then((started) => {
-          if (started !== undefined) console.log(`The logs are in ${started.logDir}.`);
-          return started?.destroy();
-        })
-        .finally(() => process.exit(1));
-    });
-  }
+  let isStopping = false;
+  const stop = (reason: unknown): void => {
+    if (isStopping) return;
+    isStopping = true;
+    console.log(`Interrupted: ${errorMessage(reason)}\n${tally.format()}`);
+    // Brokers that are still starting would outlive this process.
+    void Promise.resolve(created)
+      .then((started) => {
+        if (started !== undefined) console.log(`The logs are in ${started.logDir}.`);
+        return started?.destroy();
+      })
+      .finally(() => process.exit(1));
+  };
+  // A JVM that crashes causes an uncaught exception.
+  for (const event of ['SIGINT', 'SIGTERM', 'SIGHUP', 'uncaughtException']) process.on(event, stop);
   for (const broker of versions) {
     const deadline = Date.now() + durationMs / versions.length;
     try {
@@ -81,15 +85,15 @@ async function runBatch(
     const heading = `The seeds ${seeds.join(', ')} are void. ${voidReason} Their logs are in ${runner.logDir}.`;
     const violations = results.flatMap((result) => result.violations);
     console.log([heading, ...violations, `replay: npm run search -- ${flags}`].join('\n  '));
+    process.exitCode = 1;
     return tally.count('void runs');
   }
   if (spec?.headgateFault.kind === 'overlapping') {
     for (const event of observations)
       if (event.type === 'eventBegins') tally.count(`events: ${event.kind}`);
-    const outputs = results
-      .flatMap((result) => result.observations)
-      .filter(({ type }) => type === 'output');
-    tally.count('output records', outputs.length);
+    const types = results.flatMap((result) => result.observations.map(({ type }) => type));
+    tally.count('output records', types.filter((type) => type === 'output').length);
+    tally.count('safe drains', types.filter((type) => type === 'drained').length);
     console.log(`The logs are in ${runner.logDir}.`);
   }
   for (const [index, { violations, excused }] of results.entries()) {

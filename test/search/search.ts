@@ -65,7 +65,7 @@ const notes = `Without --models, --seeds and --applications, the models and the 
 The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is given. The first seed is random.
 The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout. From seed ${FIRST_OPTIONAL_STANDBY_SEED} on, it requires no standby.
 From seed ${FIRST_OVERLAPPING_SEED} on, they have the fault overlapping, which runs only if it or such a seed is named.
-The exit code is 1 if a seed violates a promise.
+The exit code is 1 if a seed violates a promise, or if the machine was too slow to judge a batch.
 `;
 
 await runBench('search', { options, notes }, async (values) => {

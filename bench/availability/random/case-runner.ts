@@ -73,7 +73,7 @@ export class CaseRunner {
     this.#keepsAllLogs = options.keepsAllLogs ?? false;
   }
 
-  /** @param keep The folder in which the logs are kept if a case fails. */
+  /** @param keep The folder in which the logs are kept. */
   static async create(
     keep: string,
     version: BrokerVersion,
@@ -170,6 +170,7 @@ export class CaseRunner {
             await events;
             await run.operate(events, 0, 1);
             await awaitHealth(this.#instances, run.spec.id);
+            await fleet.drainOldest(run);
             await run.operate(events, 1);
           });
           const result = await this.#finish(run, errors.get(run));
@@ -289,7 +290,9 @@ export class CaseRunner {
     };
   }
 
-  #startHeadgate(...hosts: readonly string[]): Promise<void> {
+  async #startHeadgate(...hosts: readonly string[]): Promise<void> {
+    // An instance that starts now would outlive the run.
+    if (this.#testbed.isInterrupted) throw new Error('The run was interrupted');
     return this.#release === undefined
       ? this.#instances.start(...hosts)
       : this.#instances.startReleased(this.#release, ...hosts);

@@ -1,7 +1,7 @@
 import { type ApplicationCase, hasChangelog, tasksOf } from './application-case.ts';
 import { isActivity, type Observation } from './observation.ts';
 
-type Owner = { readonly name: string; readonly thread: string };
+type Owner = { readonly name: string; readonly thread: string; readonly at: number };
 
 /** Who runs which task, according to the observations so far. */
 export class GroupView {

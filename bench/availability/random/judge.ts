@@ -8,7 +8,13 @@ import {
 } from './application-case.ts';
 import { findWrongResults } from './deferred-results.ts';
 import { GroupView } from './group-view.ts';
-import { PAUSE_MS_MAX, REMOVAL_MS_MAX, SESSION_TIMEOUT_MS, STALL_MS } from './limits.ts';
+import {
+  PAUSE_MS_MAX,
+  REMOVAL_MS_MAX,
+  REQUEST_TIMEOUT_MS,
+  SESSION_TIMEOUT_MS,
+  STALL_MS,
+} from './limits.ts';
 import { type History, Move } from './move.ts';
 import {
   type Close,
@@ -20,7 +26,8 @@ import {
   type SilentRemoval,
   type ThreadFailure,
 } from './observation.ts';
-import { type Allowance, findAllowances, findLiveRemoval } from './overlapping/live-removals.ts';
+import { findOverlappingFaults } from './overlapping/find-faults.ts';
+import { findUnnoticedRemoval } from './overlapping/live-removals.ts';
 import {
   findCauseOfSilence,
   findRemovalInFreeze,
@@ -30,8 +37,6 @@ import {
 import { excuseOfDeath } from './thread-deaths.ts';
 
 const TRANSACTION_TIMEOUT_MS = PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'];
-/** The clients' default. A request to a failed gateway may take this long to be sent again. */
-const REQUEST_TIMEOUT_MS = 30_000;
 const LIFECYCLE = ['start', 'stop', 'removeThread', 'threadReplaced'];
 
 export type Verdict = {
@@ -64,8 +69,7 @@ class Judge {
   readonly #excused: Excuses = {};
   /** When each task was first taken from a frozen instance that still had it open. */
   readonly #takenAt = new Map<string, number>();
-  /** With overlapping events, these take the place of `takenAt`, whose excuse has no bound. */
-  readonly #allowances: readonly Allowance[];
+  readonly #isOverlapping: boolean;
   #moves = 0;
 
   constructor(spec: ApplicationCase, observations: readonly Observation[]) {
@@ -74,7 +78,7 @@ class Judge {
     this.#outputs = observations.filter((event) => event.type === 'output');
     const setUpAt = this.#events.find(({ type }) => type === 'settled')?.at ?? 0;
     this.#history = { spec, events: this.#events, outputs: this.#outputs, setUpAt };
-    this.#allowances = findAllowances(spec, this.#events, this.#outputs);
+    this.#isOverlapping = spec.headgateFault.kind === 'overlapping';
   }
 
   verdict(): Verdict {
@@ -101,9 +105,14 @@ class Judge {
         // Without transactions, a record whose write has failed follows when it is processed again.
         if (kind === 'suppress' || !(checksPlacement || this.#spec.exactlyOnce))
           records.sort((a, b) => a.offset - b.offset);
-        this.#checkOutput(records, kind !== 'unlogged');
+        // With overlapping events, a stricter check below judges the counts under at-least-once.
+        const hasOwnCheck = this.#isOverlapping && !this.#spec.exactlyOnce;
+        this.#checkOutput(records, kind !== 'unlogged' && !hasOwnCheck);
       }
     }
+    if (this.#isOverlapping)
+      for (const fault of findOverlappingFaults(this.#spec, this.#events, this.#outputs))
+        this.#violate(fault.event, fault.text, fault.excuse);
     for (const fault of findWrongResults(this.#spec, this.#events, this.#outputs)) {
       if (fault.excuse === undefined) this.#violations.push(fault.text);
       else excuse(this.#excused, fault.excuse);
@@ -142,28 +151,24 @@ class Judge {
     }
   }
 
-  /** Headgate reports an instance that it has removed as safe, although that may still run its tasks. */
+  /** A safe instance has no task open. A removed one is excused, because Headgate cannot tell that it still runs. */
   #checkSafety(drained: Observation & { readonly name: string }, view: GroupView): void {
     const { name, at } = drained;
     const tasks = view.tasksOn(name);
     if (tasks.length === 0) return;
-    const openedAt = this.#events.findLast(
-      (event) => event.type === 'open' && event.name === name && event.at <= at,
-    )?.at;
-    const removal = findLiveRemoval(name, openedAt ?? 0, at, this.#events);
+    const removal = findUnnoticedRemoval(name, at, this.#events);
     const text = `The drain ended while ${name} ran ${tasks}.`;
     this.#violate(drained, text, removal && 'removedMemberRuns');
   }
 
   #checkSilence(removal: SilentRemoval, view: GroupView): void {
     const { name, at } = removal;
-    const isOverlapping = this.#spec.headgateFault.kind === 'overlapping';
-    const cause = findCauseOfSilence(removal, this.#events, isOverlapping);
+    const cause = findCauseOfSilence(removal, this.#events, this.#isOverlapping);
     const text = `Promise 1: ${name} was removed for a silence that no kill, freeze or cut explains.`;
     this.#violate(removal, text, cause && 'takeoverTimeout');
     if (isRefutedByOutput(removal, this.#outputs))
       this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
-    if (cause?.type !== 'freeze' || isOverlapping) return;
+    if (cause?.type !== 'freeze') return;
     for (const task of view.tasksOn(name)) this.#takenAt.set(task, this.#takenAt.get(task) ?? at);
   }
 
@@ -235,26 +240,19 @@ class Judge {
   }
 
   /** Reports the first wrong record. At-least-once processing may repeat records and count them twice. */
-  #checkOutput(outputs: readonly Output[], isLogged: boolean): void {
+  #checkOutput(outputs: readonly Output[], checksCounts: boolean): void {
     let next = 0;
     let isOverwritten = false;
-    const unused = this.#allowances.filter(({ task }) => task === outputs[0]?.task);
-    let allowed = 0;
     for (const output of outputs) {
       const { task, stream, offset, count } = output;
-      const surplus = isLogged && count !== undefined ? count - (offset + 1) : 0;
+      const surplus = checksCounts && count !== undefined ? count - (offset + 1) : 0;
       // Without transactions, a removed instance that continues can overwrite a newer count in the changelog.
       const wasTaken = output.at > (this.#takenAt.get(task) ?? Infinity);
       if (surplus < 0 && wasTaken && !this.#spec.exactlyOnce && !isOverwritten) {
         isOverwritten = true;
         excuse(this.#excused, 'takeoverTimeout');
       }
-      while (-surplus > allowed && (unused[0]?.at ?? Infinity) < output.at) {
-        const [{ records, exception }] = unused.splice(0, 1) as [Allowance];
-        allowed = Math.min(-surplus, allowed + records);
-        excuse(this.#excused, exception);
-      }
-      const isLost = offset > next || (-surplus > allowed && !isOverwritten);
+      const isLost = offset > next || (surplus < 0 && !isOverwritten);
       if (isLost || (this.#spec.exactlyOnce && (offset < next || surplus > 0))) {
         const found = `offset ${offset} and count ${count}, where offset ${next} was due`;
         this.#violate(output, `The output "${stream}" of task ${task} has ${found}.`);

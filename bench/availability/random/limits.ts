@@ -4,6 +4,8 @@
 export const ACCEPTABLE_LAG = 10_000;
 export const HEARTBEAT_INTERVAL_MS = 5000;
 export const SESSION_TIMEOUT_MS = 45_000;
+/** The clients' default. A request to a silent peer may take this long to be sent again. */
+export const REQUEST_TIMEOUT_MS = 30_000;
 
 /** A live receiver hears of a revoked task within one heartbeat interval, and opens it as quickly. */
 export const HANDOVER_MS_MAX = 2 * HEARTBEAT_INTERVAL_MS;

@@ -54,7 +54,9 @@ export function excuseOfDeath(
   if (isLongOutage && /TimeoutException: Topic \S+ not present in metadata/.test(message))
     return 'noMetadata';
 
-  if (!followsFault(REMOVAL_NOTICE_MS_MAX)) return undefined;
+  // Among overlapping events, a fault of Headgate is always recent, so only a removal counts.
+  if (headgateFault.kind === 'overlapping' || !followsFault(REMOVAL_NOTICE_MS_MAX))
+    return undefined;
   if (/Failed to initialize offsets.*UnknownMemberIdException/.test(message))
     return 'offsetsOfRemovedMember';
   const wasRemoved = earlier.some(

@@ -9,7 +9,7 @@ import {
 } from '../../../bench/availability/random/generate-case.ts';
 import { GroupView } from '../../../bench/availability/random/group-view.ts';
 import { judge } from '../../../bench/availability/random/judge.ts';
-import type { Observation } from '../../../bench/availability/random/observation.ts';
+import type { Observation, ThreadFailure } from '../../../bench/availability/random/observation.ts';
 import { EVENT_KINDS, nameOf } from '../../../bench/availability/random/overlapping/events.ts';
 import { readRemovals } from '../../../bench/availability/random/overlapping/live-removals.ts';
 import { batchesOf } from '../../search/search-applications.ts';
@@ -118,30 +118,46 @@ describe('the judge of overlapping events', () => {
     judge({ ...spec, ...changes }, [...group, ...observations]);
 
   it('excuses a count that is too low by the records of the time of a removal, once', () => {
-    expect(verdictOf([cut, removal, lost, ...outputs('0_0', { 50: 32 })])).to.deep.include({
+    expect(verdictOf([cut, removal, lost, ...outputs('0_0', { 42: 32 })])).to.deep.include({
       violations: [],
       excused: { takeoverTimeout: 1 },
     });
   });
 
   for (const [title, observations, changes] of [
-    ['by more than those records', [cut, removal, lost, ...outputs('0_0', { 50: 33 })]],
-    ['a second time', [cut, removal, lost, ...outputs('0_0', { 50: 5, 70: 1 })]],
+    ['by more than those records', [cut, removal, lost, ...outputs('0_0', { 42: 33 })]],
+    [
+      'after the owner has overwritten the late write',
+      [cut, removal, lost, ...outputs('0_0', { 43: 1 })],
+    ],
+    [
+      'after the removal of an instance that had no output',
+      [
+        { ...lost, at: 9500 },
+        { type: 'open', task: '0_0', ...on('a', 9.6) },
+        cut,
+        removal,
+        lost,
+        ...outputs('0_0', { 42: 1 }),
+      ],
+    ],
+    ['back from a surplus of repeated records', outputs('0_0', { 20: -25, 50: 20 })],
+    ['a second time', [cut, removal, lost, ...outputs('0_0', { 35: 5, 40: 1 })]],
     ['before the removal', [cut, removal, lost, ...outputs('0_0', { 12: 1 })]],
-    ['for a task of another instance', [cut, removal, lost, ...outputs('0_1', { 50: 1 })]],
-    ['after a cut without a removal', [cut, lost, ...outputs('0_0', { 50: 1 })]],
+    ['for a task of another instance', [cut, removal, lost, ...outputs('0_1', { 40: 1 })]],
+    ['after a cut without a removal', [cut, lost, ...outputs('0_0', { 40: 1 })]],
     [
       'after the removal of a killed instance',
-      [{ type: 'kill', ...on('a', 10) }, removal, ...outputs('0_0', { 50: 1 })],
+      [{ type: 'kill', ...on('a', 10) }, removal, ...outputs('0_0', { 40: 1 })],
     ],
     [
       'in the group that keeps its sessions',
-      [cut, removal, lost, ...outputs('0_0', { 50: 1 })],
+      [cut, removal, lost, ...outputs('0_0', { 40: 1 })],
       { keepsSessions: true },
     ],
     [
       'under exactly-once',
-      [cut, removal, lost, ...outputs('0_0', { 50: 1 })],
+      [cut, removal, lost, ...outputs('0_0', { 40: 1 })],
       { exactlyOnce: true },
     ],
   ] as const) {
@@ -151,6 +167,42 @@ describe('the judge of overlapping events', () => {
       expect(violations[0]).to.contain('The output "0-keyValue0"');
     });
   }
+
+  it('lets a removed instance continue beside the next owner, which has a surplus', () => {
+    const beside = outputs('0_0', { 10: -5 }).flatMap((output) =>
+      output.type === 'output' && output.name === 'b'
+        ? [output, { ...output, name: 'a', count: output.offset + 1 }]
+        : [output],
+    );
+    expect(verdictOf(beside).violations).to.deep.equal([]);
+  });
+
+  it('excuses the end of a live session only after a freeze or a cut, and not in the strict group', () => {
+    const expiry = (seconds: number): Observation => ({
+      ...removal,
+      exception: 'sessionTimeout',
+      at: seconds * 1000,
+    });
+    expect(verdictOf([cut, expiry(55)])).to.deep.include({
+      violations: [],
+      excused: { sessionTimeout: 1 },
+    });
+    for (const verdict of [
+      verdictOf([cut, expiry(61)]),
+      verdictOf([cut, expiry(55)], { keepsSessions: true }),
+    ])
+      expect(verdict.violations.join()).to.contain('a was removed at its sessionTimeout');
+    expect(verdictOf([{ type: 'kill', ...on('a', 10) }, expiry(55)]).violations).to.deep.equal([]);
+  });
+
+  it('rejects a second owner of a task, unless the first has been removed', () => {
+    const second: Observation = { type: 'open', task: '0_0', ...on('b', 15) };
+    expect(verdictOf([cut, second]).violations.join()).to.contain('a-1 and b-1 run task 0_0');
+    expect(verdictOf([cut, removal, second])).to.deep.include({
+      violations: [],
+      excused: { removedMemberRuns: 1 },
+    });
+  });
 
   it('accepts a cut as the cause of a silence, but only while it lasts', () => {
     const silence = (seconds: number): Observation => ({
@@ -170,11 +222,11 @@ describe('the judge of overlapping events', () => {
     expect(verdictOf([exit, silence], { headgateFault }).violations).to.have.length(1);
   });
 
-  it('rejects a safe drain with an open task, unless the instance was removed since it opened that', () => {
+  it('rejects a safe drain with an open task, unless the instance was removed and has not rejoined', () => {
     const drained: Observation = { type: 'drained', ...on('a', 20) };
-    const reopened: Observation = { type: 'open', task: '0_1', ...on('a', 18) };
+    const rejoined: Observation = { type: 'membership', state: 'JOINING', ...on('a', 18) };
     expect(verdictOf([drained]).violations.join()).to.contain('The drain ended while a ran 0_0');
-    expect(verdictOf([removal, reopened, drained]).violations).to.have.length(1);
+    expect(verdictOf([removal, rejoined, drained]).violations).to.have.length(1);
     expect(verdictOf([removal, drained])).to.deep.include({
       violations: [],
       excused: { removedMemberRuns: 1 },
@@ -183,7 +235,7 @@ describe('the judge of overlapping events', () => {
 
   it("excuses a removed member's documented death only through the gateway, and only soon after", () => {
     const message = 'Consumer is not subscribed to any topics';
-    const death = (seconds: number): Observation => ({
+    const death = (seconds: number): ThreadFailure => ({
       type: 'exception',
       message,
       ...on('a', seconds),
@@ -192,6 +244,11 @@ describe('the judge of overlapping events', () => {
     expect(judge(spec, [...inGateway, cut, removal, death(31)]).violations).to.deep.equal([]);
     expect(judge(spec, [...inGateway, cut, removal, death(80)]).violations).to.have.length(1);
     expect(verdictOf([cut, removal, death(31)]).violations).to.have.length(1);
+    const withoutRemoval: Observation[] = [
+      { type: 'headgateFails', at: 30_000 },
+      { ...death(31), message: 'Failed to initialize offsets: UnknownMemberIdException' },
+    ];
+    expect(judge(spec, [...inGateway, ...withoutRemoval]).violations).to.have.length(1);
   });
 
   it('lets a group settle only when it has its standbys', () => {

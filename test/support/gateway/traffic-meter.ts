@@ -39,6 +39,8 @@ export type Traffic = {
 
 /** A TCP proxy in front of a gateway or a broker that records what each client sends and receives. */
 export class TrafficMeter {
+  /** While this is set, a connection that the server closes stays open and silent for its client. */
+  dropsCloses = false;
   readonly #servers: Server[] = [];
   readonly #connections: Connection[] = [];
   #cutOffPrefix: string | undefined;
@@ -123,8 +125,8 @@ export class TrafficMeter {
   }
 
   /**
-   * Passes no bytes, closes or new connections in either direction, until {@link restore}. What was
-   * sent meanwhile then arrives late, as it can when TCP retransmits it.
+   * Passes no bytes or closes in either direction, also on new connections, until {@link restore}.
+   * What was sent meanwhile then arrives late, as it can when TCP retransmits it.
    */
   partition(): void {
     if (this.#afterPartition !== undefined) return;
@@ -233,7 +235,13 @@ export class TrafficMeter {
       this.#suspensions.delete(suspend);
       this.#whenConnected(() => server.destroy());
     });
-    server.on('error', () => this.#whenConnected(() => socket.destroy()));
+    let isSilent = false;
+    const passClose = (close: () => void): void => {
+      isSilent ||= this.dropsCloses;
+      if (isSilent) socket.unpipe(server).resume();
+      else close();
+    };
+    server.on('error', () => this.#whenConnected(() => passClose(() => socket.destroy())));
     server.on('data', (chunk: Buffer) => {
       const isHeartbeat = connection.answeredHeartbeatAtMs < connection.heartbeatAtMs;
       if (isHeartbeat && this.#heartbeatError !== undefined) {
@@ -247,14 +255,15 @@ export class TrafficMeter {
       this.#brokerAddresses.length > 0
         ? server.pipe(replacing([...this.#brokerAddresses, ...this.#replacements]))
         : server;
-    responses.pipe(socket);
+    responses.on('end', () => this.#whenConnected(() => passClose(() => socket.end())));
+    responses.pipe(socket, { end: false });
     const suspend = (): void => {
       socket.unpipe(server).pause();
       responses.unpipe(socket).pause();
       this.#whenConnected(() => {
-        if (socket.destroyed) return;
+        if (socket.destroyed || isSilent) return;
         socket.pipe(server);
-        responses.pipe(socket);
+        responses.pipe(socket, { end: false });
       });
     };
     this.#suspensions.add(suspend);

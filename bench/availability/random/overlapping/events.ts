@@ -1,4 +1,4 @@
-/** Draws the events of the fault `overlapping`. They are in lanes, which run at the same time. */
+/** Draws the events of the fault `overlapping`. A lane is a sequence of events, and all lanes run at the same time. */
 
 import type { Chance } from '../../../../test/differential/chance.ts';
 
@@ -7,7 +7,7 @@ const LANE_MS = 300_000;
 /** A JVM is silent for less than the session timeout, even with a heartbeat interval before and after. */
 export const SHORT_SILENCE_MS_MAX = 30_000;
 export const JVMS_MIN = 3;
-/** The inner bounds are timeouts of the clients, the brokers and Headgate. */
+/** An event's length is drawn from one of these ranges. The inner bounds are timeouts of the clients, the brokers and Headgate. */
 const LENGTH_RANGES_MS = [
   [500, 3000],
   [3000, 10_000],

@@ -84,6 +84,19 @@ export class Fleet implements Hosting {
     await jvm.start();
   }
 
+  /** Keeps the JVMs from learning that HAProxy has closed a connection, which then stays silent. */
+  async hideCloses(forMs: number): Promise<void> {
+    const jvms = [...this.#created];
+    for (const jvm of jvms) jvm.dropHeadgateCloses(true);
+    await sleep(forMs);
+    for (const jvm of jvms) jvm.dropHeadgateCloses(false);
+  }
+
+  /** @throws Unless the group can drain its instance in the oldest JVM. */
+  drainOldest(run: CaseRun): Promise<void> {
+    return run.drain(this.#members[0]?.name ?? '', { timeoutS: DRAIN_TIMEOUT_S });
+  }
+
   destroy(): void {
     for (const jvm of this.#created) jvm.destroy();
   }

@@ -9,7 +9,7 @@ import {
 } from '../application-case.ts';
 import { JVMS_MIN } from './events.ts';
 
-/** A thread gets two records a second, so it falls behind by a fifth of the time. */
+/** A thread gets two records a second, so it falls behind by a sixth of them. */
 const SLOW_RECORD_MS = 600;
 const DEFERRED = DEFERRED_KINDS.filter((kind) => !DEFERRED_OPERATORS[kind].repartitions);
 

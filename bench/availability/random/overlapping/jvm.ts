@@ -119,6 +119,8 @@ export class Jvm {
   async cut(from: Peer, how: 'reset' | 'hold', longMs: number): Promise<void> {
     const shortMs = Math.min(longMs, SHORT_SILENCE_MS_MAX);
     for (const run of this.#runs) {
+      // Through the gateway, an application has no connection to the brokers.
+      if (from === 'brokers' && run.spec.mode === 'gateway') continue;
       const lengthMs = run.spec.keepsSessions ? shortMs : longMs;
       run.record({ type: 'cut', ...this.#of(run), from, lengthMs });
     }
@@ -128,6 +130,11 @@ export class Jvm {
       links.heal();
     };
     await Promise.all([cutFor(this.#links, longMs), cutFor(this.#shortLinks, shortMs)]);
+  }
+
+  /** The groups that must keep their sessions are spared, because a cut could prolong their silence. */
+  dropHeadgateCloses(isDropping: boolean): void {
+    this.#links.dropHeadgateCloses(isDropping);
   }
 
   destroy(): void {

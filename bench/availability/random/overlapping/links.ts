@@ -53,6 +53,10 @@ export class Links {
     }
   }
 
+  dropHeadgateCloses(isDropping: boolean): void {
+    for (const meter of this.#meters.headgate) meter.dropsCloses = isDropping;
+  }
+
   heal(): void {
     for (const meter of this.#meters.both) meter.restore();
   }

@@ -1,20 +1,12 @@
-/**
- * Finds the removals of instances that were still running, and what each of them may cost.
- *
- * Without transactions, such an instance can write a task's count to the changelog after the next
- * owner has written a higher one. For example, it is removed at offset 100, and writes its count when
- * its cut ends, at which time the next owner is at offset 130. A store that is then restored from the
- * changelog counts up to 30 records too few, for good.
- */
+/** Finds the removals of instances that were still running. */
 
 import type { JournalEntry } from '../../../../actors/ports.ts';
 import type { ApplicationCase } from '../application-case.ts';
 import { GroupView } from '../group-view.ts';
-import { HANDOVER_MS_MAX } from '../limits.ts';
-import type { Observation, Output, Removal } from '../observation.ts';
+import type { Observation, Removal } from '../observation.ts';
 import { instanceNameOf } from '../silent-removals.ts';
 
-/** The other reasons follow a request of the instance itself, or of its successor. */
+/** The journal's reasons for a removal at a timeout. The others follow a request of the instance or of its successor. */
 const EXCEPTIONS = {
   sessionTimeout: 'sessionTimeout',
   disconnected: 'disconnectTimeout',
@@ -23,13 +15,7 @@ const EXCEPTIONS = {
 } as const;
 export type RemovalException = (typeof EXCEPTIONS)[keyof typeof EXCEPTIONS];
 
-/** How far the count of one task may fall, from the time of a removal on. */
-export type Allowance = {
-  readonly task: string;
-  readonly at: number;
-  readonly records: number;
-  readonly exception: RemovalException;
-};
+export type TakenTask = Removal & { readonly task: string; readonly openedAt: number };
 
 /** Returns the journal's removals for a timeout, one for each member. */
 export function readRemovals(entries: readonly Pick<JournalEntry, 'atMs' | 'events'>[]): Removal[] {
@@ -65,8 +51,28 @@ export function findLiveRemoval(
     );
 }
 
+/** Returns the removal of an instance that is still running at a time, and has not begun to rejoin. */
+export function findUnnoticedRemoval(
+  name: string,
+  at: number,
+  events: readonly Observation[],
+): Removal | undefined {
+  const join = events.findLast(
+    (event) =>
+      event.type === 'membership' &&
+      event.name === name &&
+      event.state === 'JOINING' &&
+      event.at <= at,
+  );
+  return findLiveRemoval(name, join?.at ?? 0, at, events);
+}
+
 /** Whether the run of the instance that had the removed member was still up at a time. */
-function isLive({ name, memberId }: Removal, at: number, events: readonly Observation[]): boolean {
+export function isLive(
+  { name, memberId }: Removal,
+  at: number,
+  events: readonly Observation[],
+): boolean {
   const own = events.filter((event) => 'name' in event && event.name === name && event.at <= at);
   const joined = own.findIndex(
     (event) => event.type === 'membership' && event.memberId === memberId,
@@ -85,38 +91,17 @@ export function endOfSilence(name: string, at: number, events: readonly Observat
   return Math.max(at, ...ends);
 }
 
-/** @param events Everything but the output, in order. */
-export function findAllowances(
-  spec: ApplicationCase,
-  events: readonly Observation[],
-  outputs: readonly Output[],
-): Allowance[] {
-  if (spec.exactlyOnce || spec.keepsSessions) return [];
+/** Returns the tasks that each instance had open when it was removed. */
+export function findTakenTasks(spec: ApplicationCase, events: readonly Observation[]): TakenTask[] {
   const view = new GroupView(spec);
-  const allowances: Allowance[] = [];
-  for (const [index, event] of events.entries()) {
+  const taken: TakenTask[] = [];
+  for (const event of events) {
     view.apply(event);
     if (event.type !== 'removal' || !isLive(event, event.at, events)) continue;
-    const { name, at, exception } = event;
-    for (const task of view.tasksOn(name)) {
-      const isEnd = (later: Observation): boolean =>
-        'name' in later &&
-        later.name === name &&
-        (later.type === 'kill' || (later.type === 'close' && later.task === task));
-      // The instance flushes its cache when it closes the task, and a cut delays that write.
-      const closedAt = events.slice(index).find(isEnd)?.at ?? at;
-      const writtenAt = endOfSilence(name, closedAt, events) + HANDOVER_MS_MAX;
-      const reached = (accepts: (output: Output) => boolean): number =>
-        outputs.reduce(
-          (max, output) =>
-            output.task === task && accepts(output) ? Math.max(max, output.offset) : max,
-          0,
-        );
-      const records =
-        reached((output) => output.at <= writtenAt) -
-        reached((output) => output.name === name && output.at <= at);
-      allowances.push({ task, at, records, exception });
+    for (const task of view.tasksOn(event.name)) {
+      const openedAt = view.ownersOf(task).find(({ name }) => name === event.name)?.at ?? event.at;
+      taken.push({ ...event, task, openedAt });
     }
   }
-  return allowances;
+  return taken;
 }

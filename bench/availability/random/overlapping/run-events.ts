@@ -39,6 +39,8 @@ export async function runEvents(lanes: readonly Lane[], stage: Stage): Promise<v
     }),
   );
   for (const result of results) if (result.status === 'rejected') throw result.reason;
+  // This fails if an instance has crashed since the last event of its lane.
+  await stage.deployment.instances.settled();
   await stage.fleet.enter('healed');
 }
 
@@ -54,7 +56,7 @@ async function runEvent(event: OverlappingEvent, stage: Stage): Promise<void> {
   };
   if (event.part === 'broker')
     await strikeBroker(cluster, event, runs[event.choice % runs.length]?.spec.id ?? '', begin);
-  else if (event.part === 'headgate') await strikeHeadgate(deployment, event, begin);
+  else if (event.part === 'headgate') await strikeHeadgate(deployment, event, fleet, begin);
   else if (event.part === 'jvm') await fleet.strike(event, begin);
   else {
     begin('');
