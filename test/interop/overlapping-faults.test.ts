@@ -1,4 +1,6 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect } from 'chai';
 import { type CaseResult, CaseRunner } from '../../bench/availability/random/case-runner.ts';
 import {
@@ -8,7 +10,9 @@ import {
 } from '../../bench/availability/random/generate-case.ts';
 import { extendedSuite } from '../support/extended.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
+import { startKafkaCluster } from '../support/kafka/cluster.ts';
 import { requireKafka, skipOrFail } from '../support/prerequisites.ts';
+import { rejectionOf } from '../support/rejection-of.ts';
 
 extendedSuite('real applications under overlapping faults of brokers, Headgate and JVMs', () => {
   const cases = Array.from({ length: BATCH_SIZE }, (_, index) =>
@@ -38,4 +42,21 @@ extendedSuite('real applications under overlapping faults of brokers, Headgate a
       expect(ended).to.have.length(headgateFault.lanes?.flat().length ?? 0);
     });
   }
+});
+
+extendedSuite('the cluster of a search', () => {
+  it('keeps the logs of brokers that do not start', async function () {
+    requireKafka(this);
+    const keepLogsIn = mkdtempSync(join(tmpdir(), 'headgate-kept-logs-'));
+    try {
+      // Only a broker that starts loads this class.
+      const settings = { 'authorizer.class.name': 'AbsentAuthorizer' };
+      const error = await rejectionOf(startKafkaCluster('4.4.0', settings, { keepLogsIn }));
+      const [, folder = ''] = /The logs are kept in (.*)\.$/.exec(String(error)) ?? [];
+      expect(readdirSync(folder)).to.have.members(['broker1.log', 'broker2.log', 'broker3.log']);
+      expect(readFileSync(join(folder, 'broker1.log'), 'utf8')).to.include('AbsentAuthorizer');
+    } finally {
+      rmSync(keepLogsIn, { recursive: true });
+    }
+  }).timeout(120_000);
 });
