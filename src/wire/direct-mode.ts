@@ -39,7 +39,10 @@ export type DrainResult =
 
 type Field = readonly [tag: number, writeValue: (writer: Writer) => void];
 
-/** Returns undefined unless the request comes from the Java library. Others end with a zero. */
+/**
+ * Returns undefined unless the request comes from the Java library, which its last field shows. A later
+ * Kafka client may put tagged fields of its own before the library's.
+ */
 export function readDirectFields(frame: Buffer): DirectFields | undefined {
   if (frame.at(-1) !== 1) return undefined;
   const tags: number[] = [];
@@ -48,7 +51,7 @@ export function readDirectFields(frame: Buffer): DirectFields | undefined {
     start -= FLAG_BYTES;
     tags.push(FLAG_TAG_MIN + frame.readUInt8(start) - 0x80);
   }
-  if (tags[0] !== TAG || frame[start - 1] !== tags.length) return undefined;
+  if (tags[0] !== TAG) return undefined;
   return {
     holdsIdentity: tags.includes(HOLDS_IDENTITY_TAG),
     isThroughGateway: tags.includes(THROUGH_GATEWAY_TAG),

@@ -1,33 +1,13 @@
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Server } from 'node:net';
+import type { AddressInfo, Server } from 'node:net';
 import { expect } from 'chai';
 import type { DrainResponse, OverviewResponse } from '../../src/admin/api/types.ts';
 import type { GroupStateResponse } from '../../src/admin/views.ts';
-import { apis } from '../../src/wire/apis.ts';
 import { withDirectTag } from '../support/gateway/direct-frames.ts';
 import { FakeDeployment, type TestInstance } from '../support/gateway/fake-deployment.ts';
+import { heartbeatProxy } from '../support/gateway/heartbeat-proxy.ts';
 import { DrainApplication } from '../support/server/drain-application.ts';
 import { waitFor } from '../support/wait-for.ts';
-
-/** Marks the heartbeats that pass through it as those of the Java library. */
-function directProxy(port: number): Server {
-  return createServer((client) => {
-    const server = connect(port, '127.0.0.1');
-    let pending = Buffer.alloc(0);
-    client.on('data', (chunk) => {
-      pending = Buffer.concat([pending, chunk]);
-      while (pending.length >= 4 && pending.length >= 4 + pending.readInt32BE()) {
-        const frame = pending.subarray(0, 4 + pending.readInt32BE());
-        pending = pending.subarray(frame.length);
-        const isHeartbeat = frame.readInt16BE(4) === apis.StreamsGroupHeartbeat.key;
-        server.write(isHeartbeat ? withDirectTag(frame, { holdsIdentity: true }) : frame);
-      }
-    });
-    server.pipe(client);
-    client.on('error', () => {}).on('close', () => server.destroy());
-    server.on('error', () => {}).on('close', () => client.destroy());
-  }).listen(0, '127.0.0.1');
-}
 
 describe('a drain in direct mode while brokers are down', () => {
   let deployment: FakeDeployment;
@@ -58,7 +38,9 @@ describe('a drain in direct mode while brokers are down', () => {
       'group.streams.num.standby.replicas': '1',
     });
     instance = await deployment.start();
-    proxy = directProxy(instance.address.port);
+    proxy = heartbeatProxy(instance.address.port, (frame) =>
+      withDirectTag(frame, { holdsIdentity: true }),
+    );
     await once(proxy, 'listening');
     const { port } = proxy.address() as AddressInfo;
     app = new DrainApplication({ host: '127.0.0.1', port }, { taskCount: 2 });

@@ -12,6 +12,7 @@ import {
   readDrainResponse,
   readLentIdentity,
   withDirectTag,
+  withTaggedFields,
 } from '../support/gateway/direct-frames.ts';
 
 describe('the tagged field of direct mode', () => {
@@ -35,6 +36,18 @@ describe('the tagged field of direct mode', () => {
         );
       }
     }
+  });
+
+  it('follows a field that a later Kafka client has added', () => {
+    const header = { correlationId: 1, clientId: 'app' };
+    const frame = encodeRequestFrame('StreamsGroupHeartbeat', 1, header, {});
+    const field = Buffer.of(0, 1, 1);
+    const fields = { holdsIdentity: false, isThroughGateway: true, asksForDrain: true };
+    expect(
+      [withDirectTag(frame, fields, [field]), withTaggedFields(frame, [field])].map(
+        readDirectFields,
+      ),
+    ).to.deep.equal([fields, undefined]);
   });
 
   it('skips the flags of a later library', () => {

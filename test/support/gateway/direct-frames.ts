@@ -8,8 +8,16 @@ import { Reader } from '../../../src/wire/reader.ts';
 const LOAN_START = Buffer.of(1, 0x90, 0x4e);
 const DRAIN_STARTS = [1, 2].map((count) => Buffer.of(count, 0x8f, 0x4e));
 
-/** Marks a request frame that has a length prefix. */
-export function withDirectTag(frame: Buffer, fields: Partial<DirectFields> = {}): Buffer {
+/**
+ * Marks a request frame that has a length prefix.
+ *
+ * @param earlierFields The encoded tagged fields that Kafka's client has written itself.
+ */
+export function withDirectTag(
+  frame: Buffer,
+  fields: Partial<DirectFields> = {},
+  earlierFields: readonly Buffer[] = [],
+): Buffer {
   const tags = [
     fields.isThroughGateway && 0x8d,
     fields.holdsIdentity && 0x8e,
@@ -17,7 +25,12 @@ export function withDirectTag(frame: Buffer, fields: Partial<DirectFields> = {})
     0x90,
   ];
   const flags = tags.flatMap((tag) => (tag ? Buffer.of(tag, 0x4e, 1, 1) : []));
-  const tagged = Buffer.concat([frame.subarray(0, -1), Buffer.of(flags.length), ...flags]);
+  return withTaggedFields(frame, [...earlierFields, ...flags]);
+}
+
+/** Adds encoded fields to a request frame that has a length prefix and no tagged fields. */
+export function withTaggedFields(frame: Buffer, fields: readonly Buffer[]): Buffer {
+  const tagged = Buffer.concat([frame.subarray(0, -1), Buffer.of(fields.length), ...fields]);
   tagged.writeInt32BE(tagged.length - 4);
   return tagged;
 }
