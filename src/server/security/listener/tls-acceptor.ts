@@ -1,4 +1,4 @@
-import type { X509Certificate } from 'node:crypto';
+import { constants, type X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Clock } from '../../../../actors/ports.ts';
@@ -36,12 +36,18 @@ export class TlsAcceptor {
   constructor(options: TlsAcceptorOptions) {
     const { context, clientAuth } = options;
     this.#options = options;
+    // A listener that asks for client certificates issues no session tickets, because a resumed session
+    // skips the check of the certificate, which may have expired.
+    const resumption = clientAuth === 'none' ? {} : { secureOptions: constants.SSL_OP_NO_TICKET };
     this.#server = createServer({
       ...context.current.options,
+      ...resumption,
       requestCert: clientAuth !== 'none',
       rejectUnauthorized: clientAuth === 'required',
     });
-    context.onChange((material) => this.#server.setSecureContext(material.options));
+    context.onChange((material) =>
+      this.#server.setSecureContext({ ...material.options, ...resumption }),
+    );
     this.#server.on('secureConnection', (socket) => this.#handleSecure(socket));
     this.#server.on('tlsClientError', (error, socket) =>
       this.#fail(socket, 'tls', describeTlsFailure(error, socket)),

@@ -120,6 +120,32 @@ describe('TLS listeners', () => {
     await expectRejected(connectClient(first), /not trusted/);
   });
 
+  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+    /** Connects twice, and offers the first connection's session to the second. */
+    async function resumesSession(): Promise<boolean> {
+      const options = { host: '127.0.0.1', port: server.port, ca: authority.cert, maxVersion };
+      let session: Buffer | undefined;
+      const earlier = connect({ ...options, ...first }).on('session', (ticket) => {
+        session = ticket;
+      });
+      await serverName(new WireClient(earlier));
+      const later = connect({ ...options, ...first, ...(session && { session }) });
+      await new WireClient(later).call('ListGroups', 0, {});
+      return later.isSessionReused();
+    }
+
+    for (const clientAuth of ['none', 'requested', 'required'] as const) {
+      const resumes = clientAuth === 'none';
+      it(`resumes ${resumes ? 'a' : 'no'} session of ${maxVersion} if ssl.client.auth is ${clientAuth}`, async () => {
+        await start(clientAuth);
+        expect(await resumesSession()).to.equal(resumes);
+        publish(authority.issue('second'));
+        await waitFor('the reload', () => log.texts('info').length > 0, advancing(fileClock, 200));
+        expect(await resumesSession(), 'after a reload').to.equal(resumes);
+      });
+    }
+  }
+
   it('explains unusable files in one line', async () => {
     const cases: [Partial<TestIdentity> & { ca?: string }, RegExp][] = [
       [expired, /expired on .* Renew it/],
