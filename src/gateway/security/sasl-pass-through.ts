@@ -39,10 +39,6 @@ const AWS_MSK_IAM: Mechanism = {
   isComplete: (round) => round === 1,
   confirm: confirmLogin,
   userOf: () => undefined,
-  remedy: () =>
-    "With AWS_MSK_IAM, a client signs the gateway's host name, which the broker may refuse. " +
-    "If the client's credentials are valid, set its sasl.mechanism to OAUTHBEARER, with AWS's " +
-    'IAMOAuthBearerLoginCallbackHandler, which signs only the region.',
 };
 
 /** Other mechanisms are refused, because the gateway cannot tell when they have succeeded. */

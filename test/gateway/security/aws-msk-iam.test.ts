@@ -56,10 +56,10 @@ describe('AWS_MSK_IAM through a gateway', () => {
     expect(String(error)).to.include('did not confirm the login');
   });
 
-  it("passes the broker's refusal on, and advises OAUTHBEARER", async () => {
-    const message = 'Hostname verification failed';
+  it("passes the broker's refusal on, and guesses no cause", async () => {
+    const message = 'Too many connects';
     respondWith({ errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED, errorMessage: message });
     expect(await exchange.step(SIGNED_REQUEST, request)).to.deep.equal({ kind: 'failed', message });
-    expect(exchange.remedy?.()).to.include('set its sasl.mechanism to OAUTHBEARER');
+    expect(exchange.remedy?.()).to.equal(undefined);
   });
 });
