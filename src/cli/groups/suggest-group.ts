@@ -19,7 +19,7 @@ const GROUPS_MAX = 10_000;
 const ID_LENGTH_MAX = 200;
 
 const OUTSIDE_GATEWAY =
-  'The cluster has a group with this id, but it does not use the gateway, has not run since the gateway started, or is not a Kafka Streams application. Use "headgate groups offsets" for its offsets and lag. For a diagnosis, run the application with the gateway as its bootstrap.servers.';
+  'The cluster has a group with this id, but it does not use the gateway, has not run since the gateway started, or is not a Kafka Streams application. Use "headgate groups offsets" for its offsets and lag. If the application uses the classic protocol, run it with the gateway as its bootstrap.servers to get a diagnosis.';
 const NO_OFFSETS = 'The cluster has a group with this id, but it has no committed offsets.';
 
 type Flags = AddressFlags & { readonly admin?: AdminEndpoint; readonly group?: string };

@@ -70,7 +70,8 @@ const MISSING_TOPICS_WAIT_MS = 1_000;
 const PLACEHOLDER_ERRORS: Readonly<Record<Exclude<PlaceholderStatus, 'joined'>, Rejection>> = {
   conflict: [
     'GROUP_ID_NOT_FOUND',
-    'The group id is in use by a group of another type in the upstream cluster',
+    'The group id is in use by a group of another type in the upstream cluster. ' +
+      "An application on the cluster's own streams coordinator must stop all its instances first",
   ],
   fenced: ['NOT_COORDINATOR', FENCED_TEXT],
   forbidden: [

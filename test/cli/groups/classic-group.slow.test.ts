@@ -177,6 +177,7 @@ describe('headgate groups with classic applications, on two instances', function
     ] as const) {
       expect(await run(`${command} ${outside.groupId}`, admin)).to.equal(1);
       expect(io.errors, command).to.match(/does not use the gateway.* "headgate groups offsets"/);
+      expect(io.errors, command).to.contain('If the application uses the classic protocol, run it');
       expect(await run(`${command} absent`, admin)).to.equal(1);
       expect(io.errors, command).to.match(/^Cannot [^\n]*\n$/);
     }

@@ -63,6 +63,7 @@ describe('Placeholders', () => {
     cluster.group('g').setMember({ memberId: 'foreign' });
     const response = await fixture.heartbeat();
     expect(response.errorCode).to.equal(ERROR_CODES.GROUP_ID_NOT_FOUND);
+    expect(response.errorMessage).to.match(/another type .* stop all its instances first/);
     expect(running.groups.heartbeats).to.deep.equal([]);
   });
 
