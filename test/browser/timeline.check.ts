@@ -47,6 +47,19 @@ describe('console timeline', () => {
     await expectCount(details(), 0);
   });
 
+  it('gives a figure for the brief pauses of a drain', async () => {
+    const group = await server.group('orders').grow('alpha', 'beta');
+    await page.request.post(server.url('/../groups/orders/drain'), {
+      data: { processIds: ['process-beta'] },
+    });
+    await group.settle();
+    await page.goto(server.url('/#/groups/orders/timeline'));
+    await page
+      .getByLabel('Pauses')
+      .getByText(/^6 tasks paused briefly, the longest for at least \d+ ms\. Cause: .*drain/)
+      .waitFor();
+  });
+
   it('is linked from a rebalance, which shows its unfinished drain', async () => {
     await server.configure('orders', 'streams.num.warmup.replicas', '0');
     const group = await server.group('orders', { topology: COUNT_TOPOLOGY }).grow('alpha', 'beta');

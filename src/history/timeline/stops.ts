@@ -11,6 +11,8 @@ import type { TimelinePart } from './types.ts';
 
 /** A task can move again before it runs, so one pause can have several moves. */
 const MOVES_MAX = 5;
+/** A shorter figure is a lower bound, because a restoration that ends before the next heartbeat is not seen. */
+const ESTIMATE_MS_MIN = 1_000;
 const NOT_READY = 'The group was NotReady, usually because of a missing or misconfigured topic';
 const RESTORATION = 'The state had to be restored';
 const FOLLOWS_LOAD = 'The restoration may have begun before Headgate loaded the group';
@@ -112,7 +114,7 @@ export function pausePart(
       .map(({ text }) => text),
     ...(restorationMs > 0
       ? [
-          `Opening and restoring the task took ${lasts ? 'at least' : 'about'} ${formatDuration(restorationMs)}`,
+          `Opening and restoring the task took ${lasts || restorationMs < ESTIMATE_MS_MIN ? 'at least' : 'about'} ${formatDuration(restorationMs)}`,
         ]
       : []),
     ...(gap === undefined ? [] : [`The pause can be longer: ${gapText(gap)}`]),

@@ -16,10 +16,14 @@ describe('the summary of a timeline', () => {
       rangeText([pause(1_500, 'lowerBound'), pause(1_400, 'lowerBound')]),
       rangeText([pause(1_500, 'estimate'), pause(1_400, 'estimate')]),
       rangeText([pause(1_500, 'open'), pause(1_400, 'estimate')]),
+      rangeText([pause(255, 'estimate')]),
+      rangeText([pause(255, undefined)]),
     ]).to.deep.equal([
       'at least 1.4 s to 1.5 s',
       'about 1.4 s to 1.5 s',
       'about 1.4 s to at least 1.5 s',
+      'at least 255 ms',
+      'at least 255 ms',
     ]);
   });
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import { taskKeys } from '../../../machines/model/task-list.ts';
 import { serialize } from '../../../src/admin/api/serialize.ts';
 import { membersWithAbsence } from '../../../src/admin/api/views/absence.ts';
 import { GroupViews } from '../../../src/admin/api/views/groups.ts';
@@ -133,6 +134,39 @@ describe('console views', () => {
     expect((await figures()).slice(-2)).to.deep.equal(['Still paused', 'None']);
     history.close();
   });
+
+  for (const [waitS, restores, figure] of [
+    [1, false, 'None'],
+    [10, false, 'None'],
+    [15, true, 'Still paused'],
+  ] as const) {
+    it(`labels the stop after a drain "${figure}" ${waitS} s later, ${restores ? 'if one task is' : 'as no task is'} restored`, async () => {
+      const group = await RecordedGroup.start({ numWarmupReplicas: 6 });
+      group.followReports();
+      await group.join(1);
+      await group.join(2);
+      await group.run(20, { lag: 0 });
+      const selectors = [{ kind: 'clientId', value: 'orders-2' }] as const;
+      await group.harness.settle(group.harness.router.drains.start({ groupId: 'g', selectors }));
+      const hasMoved = () =>
+        [...(group.live?.members.values() ?? [])].some(
+          ({ assigned }) => taskKeys(assigned.active, 6).length === 6,
+        );
+      while (!hasMoved()) await group.run(1, { lag: 0 });
+      await group.run(1, { lag: 0 });
+      await group.stop(2);
+      const at = (offset: number) => [{ subtopologyId: '0', partition: 3, offset: BigInt(offset) }];
+      for (let second = 0; second < waitS; second++) {
+        if (restores) await group.send(1, { taskOffsets: at(second), taskEndOffsets: at(100_000) });
+        await group.run(1, restores ? {} : { lag: 0 });
+      }
+      const history = new HistoryViews(dependenciesOf(group), requestSlicer);
+      const { rebalances } = await history.rebalances('g');
+      history.close();
+      const [drain, stop] = rebalances.slice(-2);
+      expect([drain?.pause?.tasks, stop?.pauseLabel?.figure]).to.deep.equal([3, figure]);
+    });
+  }
 
   it('extends cached history with new entries exactly once', async () => {
     const group = await twoMembers();

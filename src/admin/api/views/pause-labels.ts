@@ -1,8 +1,11 @@
 import type { UnwordedEntry } from '../../../../actors/ports.ts';
-import type { Rebalance } from '../../../../machines/explain/events.ts';
+import type { Pause, Rebalance } from '../../../../machines/explain/events.ts';
 import { pauseLabel } from '../../../history/pause-text.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import type { RebalancesResponse } from '../types.ts';
+
+/** A planned move that pauses each task for less than this has restored no state to speak of. */
+const RESTORATION_MS_MIN = 3_000;
 
 /** A task's whole pause counts in the rebalance that stopped it, so each label depends on those before. */
 export function* withPauseLabels(
@@ -10,10 +13,14 @@ export function* withPauseLabels(
   entries: readonly UnwordedEntry[],
 ): Work<RebalancesResponse['rebalances']> {
   const measuredAtMsByStart = new Map<number, number>();
+  const longestMsByStart = new Map<number, number>();
   for (const { events = [], atMs } of entries) {
-    for (const event of events)
-      if (event.type === 'pauseMeasured' && event.of)
-        measuredAtMsByStart.set(event.of.startedAtMs, atMs);
+    for (const event of events) {
+      if (!('of' in event) || !event.of) continue;
+      const [longest] = event.longestPauses ?? [];
+      if (longest) longestMsByStart.set(event.of.startedAtMs, longest.endMs - longest.startMs);
+      if (event.type === 'pauseMeasured') measuredAtMsByStart.set(event.of.startedAtMs, atMs);
+    }
     yield;
   }
   let pausedUntilMs = 0;
@@ -26,7 +33,14 @@ export function* withPauseLabels(
       measuredAtMsByStart.get(startedAtMs) ?? 0,
       startedAtMs + durationMs + pause.taskMs,
     );
-    pausedUntilMs = pause.openTasks > 0 ? Infinity : Math.max(pausedUntilMs, endMs);
+    if (!hasOnlyHandovers(pause, longestMsByStart.get(startedAtMs)))
+      pausedUntilMs = pause.openTasks > 0 ? Infinity : Math.max(pausedUntilMs, endMs);
     return { ...rebalance, pauseLabel: label };
   });
+}
+
+/** @param longestMs The longest pause of one task. The average stands in until the journal has it. */
+function hasOnlyHandovers({ gaps, restorationMs, tasks }: Pause, longestMs?: number): boolean {
+  const restoredMs = Math.min(restorationMs, Math.max(longestMs ?? 0, restorationMs / tasks));
+  return gaps.includes('handover') && restoredMs < RESTORATION_MS_MIN;
 }

@@ -30,7 +30,12 @@ export const durationOf = ({ startMs, endMs }: TimelinePart): number => endMs - 
 export const isNotablePause = (part: TimelinePart): boolean =>
   part.kind === 'pause' && durationOf(part) >= NOTABLE_PAUSE_MS;
 
+export const isBriefPause = (part: TimelinePart): boolean =>
+  part.kind === 'pause' && !isNotablePause(part);
+
+/** A brief pause is a lower bound, because a restoration that ends before the next heartbeat is not seen. */
 export function durationText(part: TimelinePart): string {
+  if (isBriefPause(part)) return `at least ${formatDuration(durationOf(part))}`;
   const qualifier = part.accuracy === 'estimate' ? 'about ' : 'at least ';
   return `${part.accuracy ? qualifier : ''}${formatDuration(durationOf(part))}`;
 }

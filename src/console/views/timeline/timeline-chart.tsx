@@ -11,6 +11,7 @@ import {
   durationOf,
   durationText,
   idOf,
+  isBriefPause,
   isNotablePause,
   MARK_SYMBOLS,
   titleOf,
@@ -61,7 +62,7 @@ export function TimelineChart({ timeline, selected }: Props): JSX.Element {
     const labels = { active: process, warmup: '', pause: durationText(part), unknown: 'unknown' };
     const { characterPx, paddingPx } =
       kind === 'pause' ? PAUSE_LABEL : { characterPx: CHARACTER_PX, paddingPx: 0 };
-    const brief = kind === 'pause' && !isNotablePause(part) ? 'brief' : '';
+    const brief = isBriefPause(part) ? 'brief' : '';
     const fades = row.some((each) => each.accuracy === 'incomplete' && each.endMs === part.startMs);
     const title = escapeLine(`${task}: ${titleOf(part)}, from ${formatTime(part.startMs)}`);
     return (

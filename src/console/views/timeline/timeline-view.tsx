@@ -9,13 +9,15 @@ import { Pager, usePage } from '../../components/pager.tsx';
 import { TaskLink } from '../../components/task-link.tsx';
 import { Text } from '../../components/text.tsx';
 import { Time } from '../../components/time.tsx';
-import { compareNaturally, formatNumber } from '../../lib/format.ts';
+import { compareNaturally, formatCount, formatNumber } from '../../lib/format.ts';
 import { groupHref, hrefWith, setParameters, useRoute } from '../../lib/route.ts';
 import { useShortcut } from '../../lib/use-shortcut.ts';
 import type { ViewProps } from '../view-props.ts';
 import {
   durationOf,
+  durationText,
   findPart,
+  isBriefPause,
   isNotablePause,
   MARK_SYMBOLS,
   noPauseText,
@@ -27,7 +29,7 @@ import { TimelineChart } from './timeline-chart.tsx';
 const PERIODS = { 5: '5 min', 15: '15 min', 60: '1 h', 1440: '1 day', 10080: '7 days' };
 const KEYS = {
   active: 'Active, coloured by process',
-  warmup: 'Warm-up',
+  warmup: 'Warm-up, coloured by process',
   'pause brief': 'Brief pause',
   pause: 'Pause',
   'pause estimate': 'Estimated pause',
@@ -85,21 +87,30 @@ export function TimelineView({ group }: ViewProps): JSX.Element {
   );
 }
 
-/** Groups the pauses of the page by their cause, the longest first. */
+/** Groups pauses by their cause, the longest first. */
+function byCause(
+  rows: Timeline['rows'],
+  accepts: (part: TimelinePart) => boolean,
+): Map<string, (TimelinePart & { readonly task: string })[]> {
+  const pauses = rows.flatMap(({ task, parts }) =>
+    parts.filter(accepts).map((part) => ({ ...part, task })),
+  );
+  return Map.groupBy(
+    pauses.sort((a, b) => durationOf(b) - durationOf(a)),
+    ({ reasons }) => reasons[0] ?? '',
+  );
+}
+
+/** Sums up the pauses of the page. */
 function Causes({
   timeline: { rows, taskCount },
   group,
 }: ViewProps & { readonly timeline: Timeline }): JSX.Element {
-  const pauses = rows.flatMap(({ task, parts }) =>
-    parts.filter(isNotablePause).map((part) => ({ ...part, task })),
-  );
   const isPartial = rows.some(({ parts }) =>
     parts.some(({ kind, accuracy }) => kind === 'unknown' || accuracy === 'incomplete'),
   );
-  const causes = Map.groupBy(
-    pauses.sort((a, b) => durationOf(b) - durationOf(a)),
-    ({ reasons }) => reasons[0] ?? '',
-  );
+  const causes = byCause(rows, isNotablePause);
+  const briefCauses = byCause(rows, isBriefPause);
   return (
     <section class="lines causes" aria-label="Pauses">
       {rows.length < taskCount && (
@@ -117,8 +128,16 @@ function Causes({
           </p>
         );
       })}
+      {[...briefCauses].slice(0, Math.max(0, CAUSES_MAX - causes.size)).map(([cause, parts]) => (
+        <p key={`brief ${cause}`} class="muted">
+          {formatCount(new Set(parts.map(({ task }) => task)).size, 'task')} paused briefly, the
+          longest for {parts[0] && durationText(parts[0])}. Cause: <Text>{cause}</Text>
+        </p>
+      ))}
       {isPartial && <p class="muted">Part of this period is unknown, and can hide a pause.</p>}
-      {causes.size > CAUSES_MAX && <p class="muted">Shorter pauses have other causes.</p>}
+      {causes.size + briefCauses.size > CAUSES_MAX && (
+        <p class="muted">Shorter pauses have other causes.</p>
+      )}
     </section>
   );
 }
