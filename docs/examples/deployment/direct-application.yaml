@@ -66,6 +66,7 @@ spec:
             failureThreshold: 1000000
           # Request the CPU that processing needs, because a new pod on the same node restores at full speed.
           resources:
+            # These are placeholders.
             requests: { cpu: 100m, memory: 512Mi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -62,6 +62,7 @@ spec:
                 group.protocol=streams
                 # A lost node closes no connection, and a client waits for each of them in turn.
                 request.timeout.ms=10000
+                admin.default.api.timeout.ms=10000
                 socket.connection.setup.timeout.ms=2000
                 socket.connection.setup.timeout.max.ms=4000
                 producer.transaction.timeout.ms=60000
@@ -72,6 +73,7 @@ spec:
             # A restart would not help a process that is restoring state or waiting for Headgate.
             failureThreshold: 1000000
           resources:
+            # These are placeholders. A warm-up needs CPU beside the running tasks.
             requests: { cpu: 100m, memory: 512Mi }
           securityContext:
             allowPrivilegeEscalation: false

@@ -151,7 +151,12 @@ describe('kubernetes.yaml', () => {
 });
 
 describe("the values in the chart's README", () => {
-  const names = ['headgate-tls', 'headgate-kafka', 'kafka-ca', 'kafka-clients-ca'];
+  const names = [
+    'headgate-tls',
+    'headgate-kafka',
+    'kafka-cluster-ca-cert',
+    'kafka-clients-ca-cert',
+  ];
   const secrets = { ...SECRETS, ...Object.fromEntries(names.map((name) => [name, SECRETS.tls])) };
   const CERTIFICATES = 'A certificate for each application';
 
