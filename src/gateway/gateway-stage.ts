@@ -27,7 +27,7 @@ export type GatewayStageDependencies = Omit<
   readonly heartbeatGuard: HeartbeatGuard;
   readonly directMode: Pick<DirectMode, 'heartbeats'>;
   readonly apiVersions: Pick<GatewayApiVersions, 'handler' | 'updateFeaturesHandler'>;
-  /** Undefined unless clients authenticate with SASL. */
+  /** Undefined unless the cluster identifies each client. */
   readonly authorizer?: ClusterAuthorizer | undefined;
 };
 

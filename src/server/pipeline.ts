@@ -16,7 +16,7 @@ const STAGE_ORDER = [
   'disturbances',
   // Records the joins that a later stage refuses, for the log and the diagnosis.
   'refusals',
-  // In a gateway whose clients, or those of another instance, can use SASL: asks the cluster for the client's rights.
+  // In a gateway, if the cluster identifies each client of this or another instance: asks the cluster for the client's rights.
   'authorization',
   // In a gateway: sends a classic group request or a commit to its sender's current coordinator.
   'migration',

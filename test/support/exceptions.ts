@@ -57,6 +57,7 @@ export const EXCEPTIONS = {
 
   topicsNotReady: ofPromise(3, 'topics are not ready'),
   shutdown: ofPromise(3, 'a shutdown'),
+  starvingWarmup: ofPromise(3, 'a warm-up can starve running tasks'),
   gatewayFailure: ofPromise(3, 'the failure of a gateway'),
   failoverDuringHandover: gapWithoutAction(3, "a failover during a drain's handover"),
   membershipChangeDuringHandover: gapWithoutAction(

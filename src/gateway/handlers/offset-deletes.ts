@@ -16,7 +16,7 @@ export type OffsetDeleteDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
-  /** Undefined unless clients authenticate with SASL. */
+  /** Undefined unless the cluster identifies each client. */
   readonly authorizeGroup?: AuthorizeGroup | undefined;
   /** Topic metadata, which validation depends on. */
   readonly topics: Pick<UpstreamTopics, 'ensureCached' | 'refineError'>;

@@ -20,7 +20,7 @@ export type OffsetFetchDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly forwarder: Forwarder;
   readonly placeholders: Placeholders;
-  /** Undefined unless clients authenticate with SASL. */
+  /** Undefined unless the cluster identifies each client. */
   readonly authorizeGroup?: AuthorizeGroup | undefined;
   /** The partition locks that `OffsetCommits` holds while a commit is in flight. */
   readonly locks: KeyedLocks;

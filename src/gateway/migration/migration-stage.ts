@@ -46,7 +46,7 @@ export type MigrationStageDependencies = {
   readonly migrations: Migrations;
   readonly forwarder: Forwarder;
   readonly clock: Clock;
-  /** Undefined unless clients authenticate with SASL. */
+  /** Undefined unless the cluster identifies each client. */
   readonly authorizeGroup?: AuthorizeGroup | undefined;
   readonly placeholders: Pick<Placeholders, 'isFenced' | 'ensureJoined'>;
   readonly loans: Pick<IdentityLoans, 'isRecalling' | 'whileAdmittingClassicMember'>;
