@@ -1,4 +1,4 @@
-/** Follows "Try your own application" of docs/getting-started.md. `TEST_SCREENSHOTS` saves its picture. */
+/** Follows "Try your own application" of docs/getting-started.md. `TEST_SCREENSHOTS` saves the picture of the real state. */
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import type { Timeline } from '../../src/history/timeline/types.ts';
 import { WAIT } from '../interop/direct/rollout.ts';
 import { useCluster } from '../interop/direct/use-cluster.ts';
 import { DirectApplication, withoutLibrary } from '../support/direct/direct-application.ts';
+import { extendedSuite } from '../support/extended.ts';
 import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
 import { freePorts, projectRoot } from '../support/oracle.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -17,11 +18,24 @@ import { expectAccessible, withPage } from './browser.ts';
 const GROUP = 'orders-trial';
 const TASKS = 6;
 /** A task has twice the default acceptable recovery lag, and one thread restores all tasks in 24 s. */
-const STATE = { count: TASKS * 20_000, keys: 6_000, keyPrefix: 'state', now: true };
-const OPTIONS = { tasks: TASKS, restoreRate: 5_000, outputByTask: true };
+const SLOWED = { records: TASKS * 20_000, keys: 6_000, restoreRate: 5_000 };
+/** The state that the page asks for. */
+const REAL = { records: TASKS * 1_000_000, keys: 300_000, restoreRate: 0 };
+/** Every task has output within this time, and Headgate has seen it run. */
+const OUTPUT_MS = 8_000;
+/** The producer keeps the result of every record of one command. */
+const RECORDS_PER_COMMAND = 120_000;
 
-describe('the trial in docs/getting-started.md, with default settings', function () {
-  this.timeout(400_000);
+describe('the trial in docs/getting-started.md, with a slowed restoration', function () {
+  followTrial(this, SLOWED);
+});
+
+extendedSuite('the trial in docs/getting-started.md, with real state', function () {
+  followTrial(this, REAL);
+});
+
+function followTrial(suite: Mocha.Suite, { records, keys, restoreRate }: typeof REAL): void {
+  suite.timeout(900_000);
   const cluster = useCluster('4.4.0', '4.4.0');
   let page: Page;
 
@@ -54,7 +68,8 @@ describe('the trial in docs/getting-started.md, with default settings', function
       expect(await command.exited, command.err.join('\n')).to.equal(0);
       return command.out.join('\n');
     }
-    const app = new DirectApplication(GROUP, cluster(), { bootstrap, admin }, OPTIONS);
+    const options = { tasks: TASKS, restoreRate, outputByTask: true };
+    const app = new DirectApplication(GROUP, cluster(), { bootstrap, admin }, options);
     async function start(name: string): Promise<void> {
       const lines = find(/```properties\n(.*?)\n *```/s)
         .replaceAll('first', name)
@@ -72,33 +87,41 @@ describe('the trial in docs/getting-started.md, with default settings', function
 
     await headgate(`serve ${find(/npm start -- (.*)/)}`).ready();
     await app.createTopics();
-    await app.cluster.client.call('produce', { topic: app.input, ...STATE });
+    const { client } = app.cluster;
+    for (let from = 0; from < records; from += RECORDS_PER_COMMAND) {
+      const batch = { from, count: RECORDS_PER_COMMAND, keys, keyPrefix: 'state', now: true };
+      await client.call('produce', { topic: app.input, ...batch });
+    }
+    // Reading the output would compete with the restoration, so the instances count their records.
+    const processed = async (name: string) =>
+      Number(await client.call('processed', { name: `${GROUP}-${name}` }));
+    const isRunning = async (name: string) =>
+      String((await app.metrics(name, 'stream-metrics'))['state']) === 'RUNNING';
+    const wait = { ...WAIT, timeoutMs: 600_000 };
     await start('first');
-    expect((await app.digest(STATE.count)).records).to.equal(STATE.count);
+    await waitFor('the input', async () => (await processed('first')) >= records, wait);
     await app.feed(TASKS);
-    await app.progresses();
+    await sleep(OUTPUT_MS);
 
     const stoppedAtMs = Date.now();
     await start('second');
     await app.close('first');
-    await app.progresses();
-    const isRunning = async () =>
-      String((await app.metrics('second', 'stream-metrics'))['state']) === 'RUNNING';
-    await waitFor('the second instance to run', isRunning, WAIT);
+    const hasRestored = async () => (await processed('second')) > 0 && (await isRunning('second'));
+    await waitFor('the second instance to run', hasRestored, wait);
+    await sleep(OUTPUT_MS);
 
     const drainedAtMs = Date.now();
     await start('third');
     await groups('drain');
     await app.close('second');
-    await app.progresses();
-    const gapsMs = (await app.gaps(drainedAtMs)).map(({ ms }) => ms);
-    await sleep(2_000);
+    await sleep(OUTPUT_MS);
 
     await page.goto(find(/Open <(.*)>/));
     await page.getByLabel('Tasks over time').waitFor();
     await expectAccessible(page, 'trial');
     const pictures = process.env['TEST_SCREENSHOTS'];
-    if (pictures) await page.locator('.card').screenshot({ path: join(pictures, 'trial.png') });
+    if (pictures && restoreRate === 0)
+      await page.locator('.card').screenshot({ path: join(pictures, 'trial.png') });
     const response = await fetch(`http://${admin}/api/timeline?group=${GROUP}`);
     const { rows } = (await response.json()) as Timeline;
     const longestPausesMs = (fromMs: number, toMs: number) =>
@@ -112,13 +135,24 @@ describe('the trial in docs/getting-started.md, with default settings', function
       longestPausesMs(stoppedAtMs, drainedAtMs),
       longestPausesMs(drainedAtMs, Number.POSITIVE_INFINITY),
     ];
+    const outputGapsMs = async (since: number, until: number) => {
+      const fields = { topic: app.output, since, until, timeoutMs: 100_000 };
+      return ((await client.call('gaps', fields)) as { ms: number }[]).map(({ ms }) => ms);
+    };
+    const stopInOutput = await outputGapsMs(stoppedAtMs, drainedAtMs);
+    const drainInOutput = await outputGapsMs(drainedAtMs, Date.now());
+    const summary = (await page.getByLabel('Pauses').locator('p').allTextContents()).join('\n');
     console.log(
-      `      Pauses in ms: ${stop} after the stop; ${drain} in the drain (${gapsMs} in the output)`,
+      `      Pauses in ms: ${JSON.stringify({ stop, stopInOutput, drain, drainInOutput })}\n${summary}`,
     );
     expect(stop).to.have.length(TASKS);
     expect(Math.max(...stop)).to.be.above(10_000);
-    expect(Math.max(...drain, ...gapsMs)).to.be.below(Math.max(...stop) / 3);
+    expect(Math.max(...drain, ...drainInOutput)).to.be.below(
+      Math.min(Math.max(...stop), Math.max(...stopInOutput)) / 3,
+    );
+    expect(summary).to.match(/paused for .*\d s\. Cause: first/);
+    expect(summary).to.match(/paused .*\d m?s\. Cause: .*drain of process second/);
     await app.expectExactOutput();
     await app.stop();
   });
-});
+}

@@ -27,6 +27,8 @@ type Connection = {
   /** When the last streams heartbeat was sent, and when the last answered one was. */
   heartbeatAtMs: number;
   answeredHeartbeatAtMs: number;
+  /** Discards everything in both directions from now on. */
+  abandon(): void;
 };
 /** Two byte sequences of the same length. */
 type Replacement = readonly [from: Buffer, to: Buffer];
@@ -124,6 +126,12 @@ export class TrafficMeter {
     this.#isHeld = (_, clientId) => clientId.startsWith(clientIdPrefix);
   }
 
+  /** Silences the established connections of the matching clients for good. New ones still work. */
+  abandon(clientIdPrefix: string): void {
+    for (const connection of this.#connections)
+      if (connection.clientId.startsWith(clientIdPrefix)) connection.abandon();
+  }
+
   /**
    * Passes no bytes or closes in either direction, also on new connections, until {@link restore}.
    * What was sent meanwhile then arrives late, as it can when TCP retransmits it.
@@ -211,6 +219,11 @@ export class TrafficMeter {
       clientId: '',
       heartbeatAtMs: 0,
       answeredHeartbeatAtMs: 0,
+      abandon: () => {
+        isSilent = true;
+        socket.unpipe(server).resume();
+        responses.unpipe(socket).resume();
+      },
     };
     this.#connections.push(connection);
     const splitter = new FrameSplitter(FRAME_BYTES_MAX);
@@ -237,9 +250,8 @@ export class TrafficMeter {
     });
     let isSilent = false;
     const passClose = (close: () => void): void => {
-      isSilent ||= this.dropsCloses;
-      if (isSilent) socket.unpipe(server).resume();
-      else close();
+      if (this.dropsCloses) connection.abandon();
+      if (!isSilent) close();
     };
     server.on('error', () => this.#whenConnected(() => passClose(() => socket.destroy())));
     server.on('data', (chunk: Buffer) => {
