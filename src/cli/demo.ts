@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { taskKey } from '../../machines/model/task-list.ts';
 import { AdminClient } from '../client/admin.ts';
 import { ClientConnection } from '../client/connection.ts';
@@ -32,6 +33,8 @@ const SOURCE_TOPIC = 'clicks';
 const PARTITIONS = 6;
 /** A round is one heartbeat from each member. A rebalance of this size takes four or five. */
 const ROUNDS_MAX = 50;
+const JOURNAL_POLL_MS = 50;
+const JOURNAL_POLLS_MAX = 100;
 
 const TICKS_PER_MINUTE = 60_000 / TICK_MS;
 /** The simulated time before the demo starts, which fills the lag chart. */
@@ -168,9 +171,20 @@ async function runScenario(
   if (first !== undefined) expectAccepted(await first.leave(), 'leave the group');
   await reconcile(others);
   io.out(`\nalpha left:\n${tasksTable(others)}`);
-  const rebalances = (await fetchRebalances(adminAddress, GROUP)) ?? [];
-  io.out(`\nRebalances (as "groups why" lists them):\n\n${formatRebalances(rebalances)}`);
+  const rebalances = await listRebalances(adminAddress, members.length + 1);
+  io.out(`\nRebalances (as "groups why" lists them):\n\n${rebalances}`);
   return { members: others, movedTask };
+}
+
+/** Formats the rebalances once the journal has them all. Its entries can wait for the analysis of an assignment. */
+async function listRebalances(adminAddress: HostPort, count: number): Promise<string> {
+  for (let poll = 1; ; poll++) {
+    const rebalances = (await fetchRebalances(adminAddress, GROUP)) ?? [];
+    const completed = rebalances.filter(({ outcome }) => outcome === 'completed');
+    if (completed.length >= count || poll === JOURNAL_POLLS_MAX)
+      return formatRebalances(rebalances);
+    await sleep(JOURNAL_POLL_MS);
+  }
 }
 
 /** Runs the groups until the signal aborts. */
