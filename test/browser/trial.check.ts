@@ -20,7 +20,7 @@ const TASKS = 6;
 /** A task has twice the default acceptable recovery lag, and one thread restores all tasks in 24 s. */
 const SLOWED = { records: TASKS * 20_000, keys: 6_000, restoreRate: 5_000 };
 /** The state that the page asks for. */
-const REAL = { records: TASKS * 1_000_000, keys: 300_000, restoreRate: 0 };
+const REAL = { records: TASKS * 2_000_000, keys: 300_000, restoreRate: 0 };
 /** Every task has output within this time, and Headgate has seen it run. */
 const OUTPUT_MS = 8_000;
 /** The producer keeps the result of every record of one command. */
@@ -116,12 +116,10 @@ function followTrial(suite: Mocha.Suite, { records, keys, restoreRate }: typeof 
     await app.close('second');
     await sleep(OUTPUT_MS);
 
+    const endedAtMs = Date.now();
     await page.goto(find(/Open <(.*)>/));
     await page.getByLabel('Tasks over time').waitFor();
     await expectAccessible(page, 'trial');
-    const pictures = process.env['TEST_SCREENSHOTS'];
-    if (pictures && restoreRate === 0)
-      await page.locator('.card').screenshot({ path: join(pictures, 'trial.png') });
     const response = await fetch(`http://${admin}/api/timeline?group=${GROUP}`);
     const { rows } = (await response.json()) as Timeline;
     const longestPausesMs = (fromMs: number, toMs: number) =>
@@ -140,7 +138,7 @@ function followTrial(suite: Mocha.Suite, { records, keys, restoreRate }: typeof 
       return ((await client.call('gaps', fields)) as { ms: number }[]).map(({ ms }) => ms);
     };
     const stopInOutput = await outputGapsMs(stoppedAtMs, drainedAtMs);
-    const drainInOutput = await outputGapsMs(drainedAtMs, Date.now());
+    const drainInOutput = await outputGapsMs(drainedAtMs, endedAtMs);
     const summary = (await page.getByLabel('Pauses').locator('p').allTextContents()).join('\n');
     console.log(
       `      Pauses in ms: ${JSON.stringify({ stop, stopInOutput, drain, drainInOutput })}\n${summary}`,
@@ -152,6 +150,14 @@ function followTrial(suite: Mocha.Suite, { records, keys, restoreRate }: typeof 
     );
     expect(summary).to.match(/paused for .*\d s\. Cause: first/);
     expect(summary).to.match(/paused .*\d m?s\. Cause: .*drain of process second/);
+    const pictures = process.env['TEST_SCREENSHOTS'];
+    if (pictures && restoreRate === 0) {
+      // The picture leaves out the minutes in which the first instance has built the state.
+      await page.goto(`${find(/Open <(.*)>/)}?from=${stoppedAtMs - 2 * OUTPUT_MS}&to=${endedAtMs}`);
+      await page.reload();
+      await page.getByLabel('Tasks over time').waitFor();
+      await page.locator('.card').screenshot({ path: join(pictures, 'trial.png') });
+    }
     await app.expectExactOutput();
     await app.stop();
   });

@@ -48,7 +48,7 @@ extendedSuite("a full stop from Kafka's own streams coordinator", function () {
   }
 
   async function groups(...args: readonly string[]): Promise<string> {
-    const command = new HeadgateProcess(['groups', ...args, '--bootstrap', gateway.bootstrap]);
+    const command = new HeadgateProcess(['groups', ...args]);
     expect(await command.exited, command.err.join('\n')).to.equal(0);
     return command.out.join('\n');
   }
@@ -76,7 +76,8 @@ extendedSuite("a full stop from Kafka's own streams coordinator", function () {
     };
     const stopAll = async () => {
       await Promise.all(INSTANCES.map((name) => app.close(name)));
-      const isEmpty = async () => /^orders .*Empty/m.test(await groups('list', '--all'));
+      const isEmpty = async () =>
+        /^orders .*Empty/m.test(await groups('list', '--all', '--bootstrap', gateway.bootstrap));
       await waitFor('the group to be empty', isEmpty, { ...WAIT, pause: () => sleep(3_000) });
     };
     const alter = `--bootstrap-server ${brokers} --alter --entity-type groups --entity-name ${ID}`;
@@ -91,7 +92,7 @@ extendedSuite("a full stop from Kafka's own streams coordinator", function () {
     const [, listing = ''] = /^kafka-configs\.sh (.*)$/m.exec(manual) ?? expect.fail();
     const configs = await kafka('kafka-configs', listing.replace('broker1:9092', brokers));
     expect(configs).to.include(STANDBY).and.include('streams.session.timeout.ms=45000');
-    await groups('config', ID, '--set', STANDBY);
+    await groups('config', ID, '--set', STANDBY, '--bootstrap', gateway.bootstrap);
 
     const expectTasksKept = app.watchTasks(...INSTANCES);
     await app.start('early');
