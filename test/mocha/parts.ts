@@ -14,7 +14,8 @@ export const AREAS: Readonly<Record<string, RegExp>> = {
   protocol: /^(machines|src\/(wire|server|gateway)|test\/vectors)\//,
   cluster: /^src\/(store|upstream|ha|security)\//,
   server: /^(machines\/|actors\/|src\/(?!java|console)|docs\/(examples|monitoring)\/)/,
-  install: /^(src\/(main|app|build|cli|config|library)|docs\/(examples\/|getting-started))/,
+  install:
+    /^(src\/(main|app|build|cli|config|library)|docs\/(examples\/|direct-mode|getting-started))/,
 };
 const USED_BY_EVERY_AREA = /^(package(-lock)?\.json|tsconfig\.json|test\/(oracle\/|mocha\/.*json))/;
 export const PARTS = [...STEPS, ...Object.keys(AREAS)];

@@ -40,10 +40,11 @@ public final class WordCount {
                 System.out.println("Active tasks: " + activeTasks(streams));
             }
         });
-        Duration drainTimeout =
-            Duration.ofSeconds(Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20")));
         // In direct mode, SIGTERM hands the tasks over to the other instances before the hook runs.
-        Headgate.drainOnSigterm(drainTimeout);
+        if (config.containsKey("headgate.bootstrap.servers")) {
+            long drainSeconds = Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20"));
+            Headgate.drainOnSigterm(Duration.ofSeconds(drainSeconds));
+        }
         Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(20))));
         streams.start();
     }
