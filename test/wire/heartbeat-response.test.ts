@@ -10,7 +10,7 @@ const encode = (version: number, body: object) =>
   encodeResponseFrame(API, version, 7, body).subarray(Int32Array.BYTES_PER_ELEMENT);
 
 describe('the endpoint map of a heartbeat response', () => {
-  for (const version of [0, 1]) {
+  for (let version = apis[API].minVersion; version <= apis[API].maxVersion; version++) {
     const responses = valueOfMessage(apis[API].response, version);
 
     it(`has the same bytes in every response that shares it (version ${version})`, () => {
