@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { newMember } from '../../machines/model/empty.ts';
 import { metadataOf } from '../../machines/state/member-fields.ts';
 import { decodeUpstreamResponse } from '../../src/upstream/decode-response.ts';
+import { apis } from '../../src/wire/apis.ts';
 import { readDirectFields, withHeartbeatFields } from '../../src/wire/direct-mode.ts';
 import { encodeRequestFrame, encodeResponseFrame } from '../../src/wire/headers.ts';
 import { Reader } from '../../src/wire/reader.ts';
@@ -16,6 +17,11 @@ import {
 } from '../support/gateway/direct-frames.ts';
 
 describe('the tagged field of direct mode', () => {
+  it("is added to a response that has no tagged field of Kafka's, which it would overwrite", () => {
+    const fields = Object.entries(apis.StreamsGroupHeartbeat.response.fields);
+    expect(fields.filter(([, field]) => field.traits.tag !== undefined)).to.deep.equal([]);
+  });
+
   it('is recognized only at the end of a heartbeat', () => {
     const header = { correlationId: 1, clientId: 'app' };
     const frame = encodeRequestFrame('StreamsGroupHeartbeat', 1, header, {
