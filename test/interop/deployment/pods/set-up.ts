@@ -41,14 +41,19 @@ export async function startWithBroker(
   progress: Progress,
   authority: ReturnType<typeof createAuthority>,
   applications: readonly string[],
+  brokerSettings: readonly string[] = [],
 ): Promise<void> {
   await cluster.start();
   await loadImages(cluster);
   const broker = authority.issue('broker', { hosts: ['broker1', 'broker2'] });
   writeFileSync(join(cluster.folder, 'broker.pem'), broker.key + broker.cert);
+  const manifest = readFileSync(join(PODS_FOLDER, 'kafka.yaml'), 'utf8')
+    .replace('APPLICATIONS', applications.join(', '))
+    .replace('node.id=1', (line) => [line, ...brokerSettings].join('\n    '));
+  writeFileSync(join(cluster.folder, 'kafka.yaml'), manifest);
   await cluster.shell(`
     kubectl label namespace default pod-security.kubernetes.io/enforce=restricted
     kubectl create secret generic broker --from-file=broker.pem
-    sed 's/APPLICATIONS/${applications.join(', ')}/' '${PODS_FOLDER}/kafka.yaml' | kubectl apply -f -`);
+    kubectl apply -f kafka.yaml`);
   await waitFor('the topics', () => progress.events('ready').length > 0, progress.waiting(''));
 }
