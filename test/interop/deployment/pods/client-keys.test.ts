@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import type { GroupStateResponse } from '../../../../src/admin/views.ts';
 import { extendedSuite } from '../../../support/extended.ts';
 import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { projectRoot } from '../../../support/oracle.ts';
@@ -78,13 +79,23 @@ extendedSuite("the chart with client keys in the layout of Strimzi's Secrets", f
     await waitFor(`the old pods of ${app} to stop`, hasThree, progress.waiting(app));
   }
 
-  /** Evicts a pod, checks the output, and returns the active tasks with which the pod stopped. */
+  /** Evicts a busy pod, checks the output, and waits for its replacement. Returns the active tasks with which the pod stopped. */
   async function drain(app: string): Promise<number> {
+    const isBusy = async () => {
+      const url = `http://127.0.0.1:10093/groups/${app}/state`;
+      const curl = `curl --silent --fail -H "Authorization: Bearer $HEADGATE_ADMIN_TOKEN" ${url}`;
+      const { members }: GroupStateResponse = JSON.parse(
+        await cluster.shell(`kubectl exec deployment/headgate -- sh -c '${curl}'`),
+      );
+      return members.length === 3 && members.every(({ assigned }) => assigned.active.length === 2);
+    };
+    await waitFor('two tasks on each pod', isBusy, progress.waiting(app));
     const startMs = Date.now();
     await evictPod(cluster, app);
     const findStop = () => progress.events('stop', startMs)[0];
     const { activeTasks } = await waitFor('the stop', findStop, progress.waiting(app));
     console.log(`      longest wait: ${await progress.catchUp(app, startMs)} ms`);
+    await settle(app);
     return activeTasks;
   }
 
@@ -159,6 +170,8 @@ extendedSuite("the chart with client keys in the layout of Strimzi's Secrets", f
     const patch = JSON.stringify({ data: { 'user.key': damaged.toString('base64') } });
     await cluster.shell(`kubectl patch secret payments -p '${patch}'`);
     await awaitWarnings();
+    // Direct mode keeps processing without Headgate, so only a new pod shows that the previous key still works.
+    expect(await drain('payments')).to.equal(0);
     for (const app of APPLICATIONS) await progress.catchUp(app, 0);
   });
 
