@@ -9,7 +9,7 @@ import { projectRoot } from '../../../support/oracle.ts';
 import { createAuthority, writeIdentity } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { APPLICATIONS, Progress } from './progress.ts';
-import { commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
+import { awaitRollout, commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
 
 const EXAMPLES = 'docs/examples/deployment';
 const ACLS =
@@ -73,11 +73,7 @@ extendedSuite("the chart with client keys in the layout of Strimzi's Secrets", f
     write(`${name}.yaml`, text);
   }
 
-  async function settle(app: string): Promise<void> {
-    await cluster.shell(`kubectl rollout status deployment/${app}`);
-    const hasThree = async () => (await cluster.pods(app)).length === 3;
-    await waitFor(`the old pods of ${app} to stop`, hasThree, progress.waiting(app));
-  }
+  const settle = (app: string) => awaitRollout(cluster, progress, app);
 
   /** Evicts a busy pod, checks the output, and waits for its replacement. Returns the active tasks with which the pod stopped. */
   async function drain(app: string): Promise<number> {

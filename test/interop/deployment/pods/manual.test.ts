@@ -7,7 +7,7 @@ import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { createAuthority, writeIdentity } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { APPLICATIONS, Progress } from './progress.ts';
-import { commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
+import { awaitRollout, commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
 
 const UPGRADE = 'helm upgrade headgate docs/examples/deployment/chart --reset-then-reuse-values';
 /** Kubernetes' default node-monitor-grace-period, for which a lost node's pods stay in their Services. */
@@ -32,12 +32,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
 
   const follow = (page: string, text: string) => cluster.shell(commandsOf(page, text));
 
-  /** Waits until a Deployment has three ready pods, and no other. */
-  async function settle(app: string): Promise<void> {
-    await cluster.shell(`kubectl rollout status deployment/${app}`);
-    const hasThree = async () => (await cluster.pods(app)).length === 3;
-    await waitFor(`the old pods of ${app} to stop`, hasThree, progress.waiting(app));
-  }
+  const settle = (app: string) => awaitRollout(cluster, progress, app);
 
   /** Runs an operation, checks the output and prints the pauses. Returns what the applications did. */
   async function observe(operation: () => Promise<unknown>) {

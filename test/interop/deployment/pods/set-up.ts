@@ -26,6 +26,17 @@ export async function evictPod(cluster: Cluster, app: string): Promise<void> {
   await cluster.shell(`kubectl create --raw ${path} -f - <<<'${body}'`);
 }
 
+/** Waits until a Deployment has three ready pods, and no other. */
+export async function awaitRollout(
+  cluster: Cluster,
+  progress: Progress,
+  app: string,
+): Promise<void> {
+  await cluster.shell(`kubectl rollout status deployment/${app}`);
+  const hasThree = async () => (await cluster.pods(app)).length === 3;
+  await waitFor(`the old pods of ${app} to stop`, hasThree, progress.waiting(app));
+}
+
 export function requireCluster(test: Mocha.Context): void {
   requireKafka(test);
   // Few machines have cgroup v1, so this is no failure even under TEST_STRICT.
