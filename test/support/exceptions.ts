@@ -66,7 +66,7 @@ export const EXCEPTIONS = {
   ),
 
   smallStore: ofPromise(4, 'small stores'),
-  warmupTimeout: ofPromise(4, 'finds no detour, for `warmup.wait.max.ms`'),
+  warmupTimeout: ofPromise(4, 'a wait exceeds `warmup.wait.max.ms`'),
   warmupsDisabled: ofPromise(4, 'warm-ups are disabled'),
   clientWithoutOffsets: ofPromise(4, 'clients before 4.4'),
   receiverFailed: ofPromise(4, 'a receiver that fails after its last heartbeat'),
