@@ -1,9 +1,9 @@
 // The cases of the published tables. Rows with the same workload share Kafka's groups.
 
+import { LAST_RELEASE } from '../../test/support/released-build.ts';
 import { OPTIONAL_STANDBY, SHORT_HANDOVERS } from './case.ts';
 
 const HEADGATE_GROUPS = 3;
-const LAST_RELEASE = 'e852b251';
 
 type Row = {
   readonly scenario: string;

@@ -1,11 +1,11 @@
-/** Measures heartbeats in a rollout of members that serve interactive queries, beside release 0.9.0. */
+/** Measures heartbeats in a rollout of members that serve interactive queries, beside the last release. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AdminClient } from '../../src/client/admin.ts';
 import { crc32c } from '../../src/wire/crc32c.ts';
 import { HeadgateProcess, mainFile } from '../../test/support/headgate-process.ts';
 import { freePorts } from '../../test/support/oracle.ts';
-import { REFUSED_DRAIN_RELEASE, releasedMainFile } from '../../test/support/released-build.ts';
+import { LAST_RELEASE, releasedMainFile } from '../../test/support/released-build.ts';
 import { WireClient } from '../../test/support/server/wire-client.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
 import { waitFor } from '../../test/support/wait-for.ts';
@@ -29,12 +29,12 @@ const options = {
   replacements: countOption(4, `instances to replace, one every ${REPLACEMENT_MS / 1000} s`, 100),
   json: JSON_OPTION,
 };
-const notes = `The first column is release 0.9.0, and the second is this build. Each is a standalone coordinator
+const notes = `The first column is the last release, and the second is this build. Each is a standalone coordinator
 with default settings. The checksum covers a response with the endpoint map, and must be the same in both.`;
 
 await runBench('endpoints', { options, notes }, async ({ instances, replacements, json }) => {
   const results = [];
-  for (const main of [await releasedMainFile(REFUSED_DRAIN_RELEASE), mainFile]) {
+  for (const main of [await releasedMainFile(LAST_RELEASE), mainFile]) {
     results.push(
       await withCoordinator(main, async (deployment) => ({
         checksum: await checksumOfMap(deployment),

@@ -1,8 +1,8 @@
-/** Compares the CPU that starting a fleet takes with release 0.9.0, in alternating rounds. */
+/** Compares the CPU that starting a fleet takes with the last release, in alternating rounds. */
 
 import { join } from 'node:path';
 import { formatHostPort } from '../../src/lib/host-port.ts';
-import { REFUSED_DRAIN_RELEASE, releasedMainFile } from '../../test/support/released-build.ts';
+import { LAST_RELEASE, releasedMainFile } from '../../test/support/released-build.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
 import { countOption, flagOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { printResults } from '../lib/output.ts';
@@ -18,7 +18,7 @@ const options = {
   ),
   json: JSON_OPTION,
 };
-const notes = `Both servers are standalone. The ratio divides this build's median by that of release 0.9.0.
+const notes = `Both servers are standalone. The ratio divides this build's median by that of the last release.
 It needs an idle Linux machine, because single pairs differ by far more than the target.`;
 
 await runBench('fleet-start', { options, notes }, async ({ groups, pairs, stateful, json }) => {
@@ -36,11 +36,11 @@ await runBench('fleet-start', { options, notes }, async ({ groups, pairs, statef
       undefined,
       main,
     );
-  const released = await releasedMainFile(REFUSED_DRAIN_RELEASE);
+  const released = await releasedMainFile(LAST_RELEASE);
   const quantiles = await inTemporaryFolder((folder) =>
     withTarget(released, (a) =>
       withTarget(undefined, (b) =>
-        runWorkload(workload, { a, b }, join(folder, 'rounds.json'), 'release 0.9.0'),
+        runWorkload(workload, { a, b }, join(folder, 'rounds.json'), 'last release'),
       ),
     ),
   );
@@ -49,7 +49,7 @@ await runBench('fleet-start', { options, notes }, async ({ groups, pairs, statef
     [{ members, releasedSeconds: baseline, seconds: headgate, ratio: headgate / baseline }],
     [
       ['Members', 'members'],
-      ['CPU of release 0.9.0, s', 'releasedSeconds', 2],
+      ['CPU of the last release, s', 'releasedSeconds', 2],
       ['CPU of this build, s', 'seconds', 2],
       ['Ratio (target: at most 1.05)', 'ratio', 2],
     ],

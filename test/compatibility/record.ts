@@ -1,19 +1,19 @@
 // Records the fixtures of a release from its built checkout. See README.md for usage.
 import { mkdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { ALL_RELEASES, type Release } from '../support/released-build.ts';
+import type { Release } from '../support/released-build.ts';
 import { Build } from './build.ts';
 import { PROBES } from './probes.ts';
-import { RECORDED_PROBES } from './recorded-probes.ts';
+import { RECORDED_PROBES, RECORDED_RELEASES } from './recorded-probes.ts';
 import { runScenario, withDeployment } from './scenario.ts';
 import { additions, FIRST_RELEASE, fixture, readSnapshot, serialize } from './snapshot.ts';
 import { copyStore, recordStoredData, storedDataProbes } from './stored-data.ts';
 
 const [commit, root, ...names] = process.argv.slice(2);
-const laterRelease = ALL_RELEASES.find((release) => release === commit);
+const laterRelease = RECORDED_RELEASES.find((release) => release === commit);
 if (root === undefined || (commit !== FIRST_RELEASE && laterRelease === undefined))
   throw new Error(
-    `Usage: record.js ${FIRST_RELEASE}|${ALL_RELEASES.join('|')} <checkout> [snapshot...]`,
+    `Usage: record.js ${FIRST_RELEASE}|${RECORDED_RELEASES.join('|')} <checkout> [snapshot...]`,
   );
 const build = new Build(resolve(root));
 const isSelected = (name: string) => names.length === 0 || names.includes(name);

@@ -10,6 +10,11 @@ import type { Probe } from './snapshot.ts';
 /** The first snapshot is complete, and each later one holds what its release added. */
 type RecordedProbe = { name: string; probe: Probe; snapshots: readonly string[] };
 
+/** Release 0.9.1 stores nothing new, and adds nothing to the result of any probe. */
+export const RECORDED_RELEASES: readonly Release[] = ALL_RELEASES.filter(
+  (release) => release !== '51049178',
+);
+
 /** Every probe, except those of the later releases' stored data. */
 export const RECORDED_PROBES: readonly RecordedProbe[] = [
   ...Object.entries(PROBES).map(([name, probe]) => {
@@ -34,5 +39,7 @@ function since(first: Release, probes: Record<string, Probe>): RecordedProbe[] {
 }
 
 function snapshotsSince(first: Release, name: string): string[] {
-  return ALL_RELEASES.slice(ALL_RELEASES.indexOf(first)).map((release) => `${release}/${name}`);
+  return RECORDED_RELEASES.slice(RECORDED_RELEASES.indexOf(first)).map(
+    (release) => `${release}/${name}`,
+  );
 }

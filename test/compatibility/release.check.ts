@@ -1,9 +1,8 @@
 import { libraryJar } from '../support/direct/java-library.ts';
 import { extendedSuite } from '../support/extended.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
-import { ALL_RELEASES } from '../support/released-build.ts';
 import { InProcessBuild } from './in-process-build.ts';
-import { BENCHMARK_PROBES, RECORDED_PROBES } from './recorded-probes.ts';
+import { BENCHMARK_PROBES, RECORDED_PROBES, RECORDED_RELEASES } from './recorded-probes.ts';
 import { testProbe } from './snapshot.ts';
 import { probeBackup, storedDataProbes } from './stored-data.ts';
 
@@ -43,7 +42,7 @@ describe('compatibility with the releases', () => {
     }
   }
 
-  for (const release of ALL_RELEASES) {
+  for (const release of RECORDED_RELEASES) {
     for (const [name, probe] of Object.entries(storedDataProbes(release)))
       testProbe(probe, [`${release}/${name}`], IN_PROCESS);
 

@@ -19,6 +19,7 @@ const COMMITS = {
   '23163e9f': '23163e9f3ef8d4daccb2267f32d5ad681f9980d7',
   '281fcec5': '281fcec54f8364f4d58b8d2a68ddd495812fc783',
   e852b251: 'e852b251725df02cbae4a16fff95909567fb605a',
+  '51049178': '510491786c5d5b14232470aef129b1bd19f18702',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
@@ -37,6 +38,8 @@ export const OPTIONAL_STANDBY_RELEASE: Release = '23163e9f';
 export const TIMELINE_RELEASE: Release = '281fcec5';
 /** Version 0.9.0, the first release that stores the marks of refused drains and the progress of a pause. */
 export const REFUSED_DRAIN_RELEASE: Release = 'e852b251';
+/** Version 0.9.1, with which the benchmarks compare this checkout. */
+export const LAST_RELEASE: Release = '51049178';
 /** The releases with direct mode and the Java library, oldest first. */
 export const DIRECT_RELEASES: readonly Release[] = [
   DIRECT_RELEASE,
@@ -46,6 +49,7 @@ export const DIRECT_RELEASES: readonly Release[] = [
   OPTIONAL_STANDBY_RELEASE,
   TIMELINE_RELEASE,
   REFUSED_DRAIN_RELEASE,
+  LAST_RELEASE,
 ];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
 export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];

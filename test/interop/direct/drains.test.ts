@@ -1,10 +1,10 @@
 import { extendedSuite } from '../../support/extended.ts';
 import {
   DIRECT_RELEASE,
+  DIRECT_RELEASES,
+  isSince,
   OPTIONAL_STANDBY_RELEASE,
-  REFUSED_DRAIN_RELEASE,
   skipWithoutRelease,
-  TIMELINE_RELEASE,
 } from '../../support/released-build.ts';
 import {
   ALL_REMAIN,
@@ -47,8 +47,10 @@ extendedSuite('an application that drains itself', () => {
   describe('with a thread that exits', () => defineScenarios(EXITS, () => cluster()));
 
   // Release 0.7.0 neither sends nor reads the byte which says that the remaining tasks are protected.
-  describe('with releases 0.7.0 to 0.9.0', () => {
-    const releases = [OPTIONAL_STANDBY_RELEASE, TIMELINE_RELEASE, REFUSED_DRAIN_RELEASE];
+  describe('with releases from 0.7.0 on', () => {
+    const releases = DIRECT_RELEASES.filter((release) =>
+      isSince(release, OPTIONAL_STANDBY_RELEASE),
+    );
     before(function () {
       for (const release of releases) skipWithoutRelease(this, release);
     });
