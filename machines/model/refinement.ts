@@ -232,12 +232,10 @@ export type Refinement = {
 
 /** The settings and the current time for a refinement. */
 export type RefinerLimits = {
-  /** The number of warm-up slots in the group, and on each member (`num.warmup.replicas`). */
+  /** The number of warm-up slots in the group, and for a member's staged tasks (`num.warmup.replicas`). */
   readonly warmupsMax: number;
   /** The number of slots including those that only drains may fill. At least `warmupsMax`. */
   readonly drainWarmupsMax: number;
-  /** Whether a warm-up that only waits for its promotion leaves room for another on its member. */
-  readonly isHandoverOverdue?: boolean;
   readonly acceptableRecoveryLag: bigint;
   /** Wall-clock time. */
   readonly nowMs: number;

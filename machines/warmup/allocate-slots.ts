@@ -10,11 +10,15 @@
  * The further slots go to further threads, because the warm-ups of a thread share its restoration
  * rate. Suppose that a thread restores 5,000 records per second, and that 12 tasks write 450 each.
  * Together they never catch up. Two at a time gain 4,100 records per second, and then become active.
+ *
+ * A warm-up whose task has been granted keeps its slot, but no longer counts toward its thread's limit.
+ * Its handover waits for the polls of two threads, which are far apart during a backlog, and for good
+ * if the holder hangs. The thread restores its next tasks meanwhile.
  */
 
-import { type MovementIndex, NONE, type RefinerMember } from '../model/movement-index.ts';
+import { type MovementIndex, NONE } from '../model/movement-index.ts';
 import type { MovementPlan, RefinerLimits } from '../model/refinement.ts';
-import { membersOf, processOf, replicasOn } from './find-movements.ts';
+import { processOf, replicasOn } from './find-movements.ts';
 import type { Reports } from './reports.ts';
 
 /**
@@ -30,7 +34,7 @@ export function allocateSlots(
   index: MovementIndex,
   reports: Reports,
   plans: readonly MovementPlan[],
-  { warmupsMax, drainWarmupsMax, isHandoverOverdue }: RefinerLimits,
+  { warmupsMax, drainWarmupsMax }: RefinerLimits,
 ): { readonly allocated: ReadonlySet<number>; readonly nextInLine: ReadonlySet<string> } {
   const nextInLine = new Set<string>();
   const allocated = new Set<number>();
@@ -40,16 +44,10 @@ export function allocateSlots(
   // A warm-up keeps its slot until its promotion or revocation is complete.
   let occupied = index.warmupCount;
   let claimed = 0;
-  // For each member, the warm-ups that start now, and its claims so far.
-  const startedOn = new Int32Array(index.members.length);
   const claimedOn = new Int32Array(index.members.length);
   const mayClaim = (movement: number): boolean =>
     plans[movement]?.claim !== 'new' ||
     (claimedOn[index.targetOwners[movement] ?? NONE] ?? 0) < warmupsMax;
-  // A granted warm-up still counts toward its thread's limit. A thread applies one assignment in each
-  // poll, so during a backlog its next warm-ups would delay the promotion, and pause the task for longer.
-  const isFull = (member: number): boolean =>
-    !isHandoverOverdue && countWarmups(index, member) + (startedOn[member] ?? 0) >= warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
     const slots = mayUseDrainSlots(rank) ? drainWarmupsMax : warmupsMax;
     for (; claimed < slots || occupied < slots; claimed++) {
@@ -61,24 +59,15 @@ export function allocateSlots(
       claimedOn[targetOwner] = (claimedOn[targetOwner] ?? 0) + 1;
       // The load grows only if the target process has no replica of the task yet.
       if (claim === 'new' && standbyHost === NONE) loads.add(targetOwner, 1);
-      if (claim === 'new' && (occupied >= slots || isFull(targetOwner))) {
+      if (claim === 'new' && occupied >= slots) {
         nextInLine.add(index.members[targetOwner]?.memberId ?? '');
         continue;
       }
       allocated.add(movement);
       if (claim === 'new') occupied++;
-      // A warm-up that comes from another member of the process is not new to the group.
-      if (!membersOf(index.replicas, movement).includes(targetOwner))
-        startedOn[targetOwner] = (startedOn[targetOwner] ?? 0) + 1;
     }
   }
   return { allocated, nextInLine };
-}
-
-/** Counts a member's warm-ups, including those that it has yet to revoke. */
-function countWarmups({ members, taskIndex }: MovementIndex, member: number): number {
-  const { assigned, revokedWarmups } = members[member] as RefinerMember;
-  return taskIndex.countIn(assigned.warmup) + taskIndex.countIn(revokedWarmups);
 }
 
 /** Tracks the load of each process during allocation. */

@@ -125,7 +125,6 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
   return {
     warmupsMax: settings.numWarmupReplicas,
     drainWarmupsMax: drainWarmupsMaxOf(settings),
-    isHandoverOverdue: isHandoverOverdue(builder),
     acceptableRecoveryLag: settings.acceptableRecoveryLag,
     nowMs: context.nowMs,
     targetAtMs: builder.group.assignmentTimestampMs,
@@ -137,25 +136,6 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
     pinnedTasks: pinnedTasks(builder),
     defersReplicas: deferralRemainingMs(builder, context) > 0,
   };
-}
-
-/**
- * Whether a drain is under way, and any member should have confirmed a revocation by now. A member
- * that hangs holds up every later handover, so caught-up warm-ups would fill their members for good.
- * The other draining tasks must warm up too, because the Java library stops a stuck process only
- * when all its state has been copied.
- */
-export function isHandoverOverdue({ group, transient, context }: DecisionBuilder): boolean {
-  const { settings, nowMs } = context;
-  if (group.state !== 'Reconciling' || group.drainMarks.size === 0) return false;
-  if (drainWarmupsMaxOf(settings) <= settings.numWarmupReplicas) return false;
-  const dueMs = INTERVALS.response * flooredIntervalMs(settings);
-  for (const { memberId, state } of group.members.values()) {
-    if (state !== 'unrevokedTasks') continue;
-    const sinceMs = transient.members.get(memberId)?.unacknowledgedSinceMs ?? nowMs;
-    if (nowMs - sinceMs > dueMs) return true;
-  }
-  return false;
 }
 
 /** A swap is optional, so a stalled warm-up must not force it and pause a healthy task. */
@@ -187,7 +167,6 @@ function hasSameInputs(builder: DecisionBuilder, cached: CachedRefinement): bool
     cached.hasFreshSizes === hasFreshSizes(context) &&
     limits.warmupsMax === settings.numWarmupReplicas &&
     limits.drainWarmupsMax === drainWarmupsMaxOf(settings) &&
-    limits.isHandoverOverdue === isHandoverOverdue(builder) &&
     limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
     limits.waitMaxMs === waitMaxMsOf(transient, context) &&
     limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&

@@ -18,7 +18,7 @@ import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { currentRefinement, isHandoverOverdue } from './cached-refinement.ts';
+import { currentRefinement } from './cached-refinement.ts';
 import { deferralRemainingMs, deferredTasks } from './defer-replicas.ts';
 import { countInterruptions } from './interruptions.ts';
 import { findParts } from './move-parts.ts';
@@ -159,16 +159,15 @@ function isMoveOutdated(builder: DecisionBuilder, memberId: string): boolean {
   return intersectTasks(leaving, activeIn(currentRefinement(builder))).length > 0;
 }
 
-/** Whether the member was next in line for a slot that has been released since, or waits no longer. */
+/** Whether the member was next in line for a slot that has been released since, or has room again in a drain. */
 function canStartWarmup(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder)?.refinement;
   if (frozen === undefined) return false;
   const before = frozen.slices.get(memberId)?.warmup ?? NO_TASKS;
-  // An overdue handover makes room only on members with warm-ups. The others must not compute a plan.
-  const mayHaveRoom =
-    frozen.nextInLine.has(memberId) || (before.length > 0 && isHandoverOverdue(builder));
-  if (!mayHaveRoom) return false;
   const { drainMarks, holders } = builder.group;
+  // A grant makes room only on a member with warm-ups. The others must not compute a plan.
+  const mayHaveRoom = frozen.nextInLine.has(memberId) || (before.length > 0 && drainMarks.size > 0);
+  if (!mayHaveRoom) return false;
   const { settings } = builder.context;
   const slots = drainMarks.size > 0 ? drainWarmupsMaxOf(settings) : settings.numWarmupReplicas;
   if (holders.warmup.size >= slots) return false;

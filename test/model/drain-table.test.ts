@@ -15,9 +15,13 @@ const IS_UPDATE = process.env['DRAINS_UPDATE'] === '1';
 /** Each mutant replaces one expression under `machines/`, and names a row that it slows down. */
 const MUTANTS = [
   {
-    fault: 'the next warm-ups wait for a handover however late it is',
-    edit: ['warmup/allocate-slots', '!isHandoverOverdue &&', 'true &&'],
-    name: 'quick-16-backlog-20',
+    fault: 'the next warm-ups wait for a handover',
+    edit: [
+      'warmup/allocate-slots',
+      'occupied >= slots',
+      '(occupied >= slots || index.taskIndex.countIn(index.members[targetOwner].assigned.warmup) >= warmupsMax)',
+    ],
+    name: 'quick-16-backlog-8',
   },
   {
     fault: 'a drain may fill all its slots on one thread',

@@ -41,6 +41,12 @@ function warmupsOf({ members }: GroupStateResponse): readonly string[] {
   return members.flatMap(({ assigned }) => assigned.warmup).sort();
 }
 
+/** Counts the warm-ups that count toward their thread's limit. A granted task's warm-up does not. */
+function countStagedWarmups(group: GroupStateResponse): number {
+  const staged = new Set(group.pending.staged.map(({ task }) => task));
+  return warmupsOf(group).filter((task) => staged.has(task)).length;
+}
+
 /** Takes a sample five times a second until the work has ended. */
 async function sampleDuring<T>(work: Promise<T>, sample: () => Promise<unknown>): Promise<T> {
   const ended = Promise.allSettled([work]);
@@ -73,7 +79,7 @@ function sixThreads(
         const sinceMs = Date.now();
         let peak = 0;
         const result = await sampleDuring(old.terminate(), async () => {
-          peak = Math.max(peak, warmupsOf(await app.group('its state', () => true)).length);
+          peak = Math.max(peak, countStagedWarmups(await app.group('its state', () => true)));
         });
         expect({ isSafe: result.isSafe, peak }).to.deep.equal({ isSafe: true, peak: warmups });
         await logPause(app, sinceMs);
@@ -104,14 +110,14 @@ const EXPLICIT_LIMIT = sixThreads(
   { recordsPerTask: 500, warmups: 2 },
 );
 
-/** Lets `b` join, and returns the time of the drain of `a`, and the most warm-ups at a time. */
+/** Lets `b` join, and returns the time of the drain of `a`, and the most warm-ups of staged tasks. */
 async function timeDrain(app: DirectApplication, gateway: Coordinator) {
   await app.start('b');
   await app.group('the new thread', ({ members }) => members.length === 2);
   const startMs = Date.now();
   let peak = 0;
   await sampleDuring(new Rollout(app, gateway).drain(['a']), async () => {
-    peak = Math.max(peak, warmupsOf(await app.group('its state', () => true)).length);
+    peak = Math.max(peak, countStagedWarmups(await app.group('its state', () => true)));
   });
   const ms = Date.now() - startMs;
   console.log(`      ${app.id}: the drain took ${ms} ms`);

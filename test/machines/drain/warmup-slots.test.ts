@@ -19,6 +19,12 @@ function warmupsOf({ group }: DrainFixture, name: string): number {
   return countTasks(group.members.get(name)?.assigned.warmup ?? []);
 }
 
+/** Counts a member's warm-ups without those whose task has been granted. */
+function stagedWarmupsOf({ coordinator }: DrainFixture, name: string): number {
+  const { slices } = coordinator.entry.transient.intermediate?.refinement ?? {};
+  return countTasks(slices?.get(name)?.warmup ?? []);
+}
+
 function warmupCount(fixture: DrainFixture): number {
   return fixture.runWithLag(FAR_BEHIND, ...fixture.group.members.keys()).group.holders.warmup.size;
 }
@@ -39,13 +45,13 @@ describe('the warm-up slots of a drain', () => {
   }
 
   for (const threads of [['B1'], ['B1', 'B2', 'B3']]) {
-    it(`give each of ${threads.length} threads two warm-ups at a time until the drain ends`, () => {
+    it(`give each of ${threads.length} threads two warm-ups of staged tasks at a time until the drain ends`, () => {
       const fixture = scalingOut(20, threads);
       fixture.drain('pA');
       expect(warmupCount(fixture)).to.equal(2 * threads.length);
       const counts: number[] = [];
       fixture.coordinator.onDecision = () =>
-        counts.push(...threads.map((name) => warmupsOf(fixture, name)));
+        counts.push(...threads.map((name) => stagedWarmupsOf(fixture, name)));
       expect(fixture.run('A', ...threads).progress('pA').state).to.equal('safe');
       expect(Math.max(...counts)).to.equal(2);
     });
@@ -107,12 +113,12 @@ describe('the warm-up slots of a drain', () => {
     const fixture = scalingOut(20, ['B1']);
     fixture.drain('pA');
     expect(warmupCount(fixture)).to.equal(2);
-    const counts = new Set<number>();
-    for (let second = 0; second < 25 && !counts.has(12); second++) {
+    const counts = new Set([2]);
+    for (let second = 0; second < 10; second++) {
       fixture.deliver(fixture.coordinator.advance(1_000));
       fixture.heartbeat('A');
       fixture.heartbeat('B1', 'told', { with: fixture.member('B1').offsetReport(0) });
-      if (second < 10) expect(warmupsOf(fixture, 'B1'), `after ${second} s`).to.equal(2);
+      expect(stagedWarmupsOf(fixture, 'B1'), `after ${second} s`).to.be.at.most(2);
       counts.add(warmupsOf(fixture, 'B1'));
     }
     expect([...counts]).to.deep.equal([2, 4, 6, 8, 10, 12]);
@@ -130,7 +136,7 @@ describe('the warm-up slots of a drain', () => {
         fixture.heartbeat('B1', 'repeated', { with: fixture.member('B1').offsetReport(0) });
         counts.push(fixture.group.holders.warmup.size);
       }
-      expect(Math.max(...counts)).to.equal(holder === 'told' ? 2 : 5);
+      expect(Math.max(...counts)).to.equal(5);
     });
   }
 
@@ -145,7 +151,7 @@ describe('the warm-up slots of a drain', () => {
             reports: `${firstReports},0_2:5/900`,
           },
         },
-        { drainWarmupsMax: 20, isHandoverOverdue: true },
+        { drainWarmupsMax: 20 },
       ).slices['B'];
     expect(warmupsWith('0_0:900/900,0_1:900/900')).to.equal('0:[0-1]|[]|0:[2-3]');
     expect(warmupsWith('0_0:900/900,0_1:900/1900')).to.equal('0:[0]|[]|0:[1-2]');

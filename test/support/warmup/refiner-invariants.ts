@@ -5,9 +5,7 @@ import {
   countTasks,
   forEachTask,
   sameTasksByRole,
-  selectTasks,
   taskKey,
-  unionTasks,
 } from '../../../machines/model/task-list.ts';
 import type { TasksByRole } from '../../../machines/model/tasks.ts';
 import { ROLES, type Role } from '../../../machines/model/tasks.ts';
@@ -171,12 +169,9 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
       () => `${memberId} must have a slice only if it differs from the target`,
     );
   }
-  /** A member's warm-ups that count against its limit: the current ones and the new ones. */
-  const countWarmups = ({ memberId, assigned, revokedWarmups, target }: RefinerMember): number => {
-    const { warmup } = refinement.slices.get(memberId) ?? target;
-    const all = [warmup, assigned.warmup, revokedWarmups].reduce(unionTasks);
-    return countTasks(selectTasks(all, (subtopologyId) => stateful.has(subtopologyId)));
-  };
+  /** A member's warm-ups that count toward its limit, which are those of staged tasks. */
+  const countWarmups = ({ memberId }: RefinerMember): number =>
+    countTasks(refinement.slices.get(memberId)?.warmup ?? []);
   let warmups = 0;
   let newWarmups = 0;
   let newOutsideDrains = 0;
@@ -219,9 +214,8 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
       if (!inRole(holdersBefore, 'warmup').some((item) => item.processId === processId)) {
         newWarmups++;
         if (!isDrain) newOutsideDrains++;
-        const { warmup = [] } = refinement.slices.get(member.memberId) ?? {};
         check(
-          (input.isHandoverOverdue ? countTasks(warmup) : countWarmups(member)) <= warmupsMax,
+          countWarmups(member) <= warmupsMax,
           () => `the new warm-up of ${key} must fit on its member`,
         );
       }

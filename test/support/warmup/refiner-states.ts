@@ -61,7 +61,6 @@ export const groupSpec = fc.record({
   warmupsMax: fc.integer({ min: 1, max: 4 }),
   /** The further slots for drains. There are none under an explicit limit. */
   drainSlots: fc.constantFrom(0, 0, 1, 2, 18),
-  isHandoverOverdue: fc.constantFrom(false, false, false, true),
   rules: placementRules,
   /** The condition of each process. */
   conditions: fc.array(
@@ -136,7 +135,6 @@ export function inputOf(spec: GroupSpec): RefinerInput {
     isSubset: false,
     warmupsMax,
     drainWarmupsMax: warmupsMax + spec.drainSlots,
-    isHandoverOverdue: spec.isHandoverOverdue,
     acceptableRecoveryLag: LAG,
     waits: new Map(),
     standbyWaits: new Map(),
