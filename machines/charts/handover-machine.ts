@@ -39,7 +39,7 @@ const TASK_HOLDS = [
   { guard: 'brokersUnreachable', target: 'granted', description: 'brokers unreachable' },
   { guard: 'placeholderFailed', target: 'granted', description: 'placeholder cannot join' },
   { guard: 'targetDue', target: 'granted', description: 'a new target is due' },
-  { guard: 'receiverSilent', target: 'granted', description: 'receiver is silent' },
+  { guard: 'receiverSilent', target: 'granted', description: 'receiver is busy or silent' },
   { guard: 'demotionDeferred', target: 'granted', description: 'demotion is deferred' },
   // Last, because it holds the whole member, which matters only if the task would be revoked.
   { guard: 'taskUnacknowledged', target: 'granted', description: 'task is unacknowledged' },

@@ -20,7 +20,7 @@ export function describeHold(
     case 'targetDue':
       return 'a new target assignment is due';
     case 'receiverSilent':
-      return `${member} is to receive a task and has yet to show that it is live`;
+      return `${member} is to receive a task, but is busy or silent`;
     case 'demotionDeferred':
       return `${member} first takes over a task that has no owner`;
     case 'taskUnacknowledged':

@@ -13,7 +13,7 @@ import { canRunUnownedTask } from './task-holds.ts';
 const KEPT_TEXTS: Partial<Record<HoldReason, string>> = {
   brokersUnreachable: 'keeps tasks until Headgate reaches the brokers',
   placeholderFailed: 'keeps tasks until the placeholder has joined',
-  receiverSilent: 'keeps tasks until their next owners have sent a heartbeat',
+  receiverSilent: 'keeps tasks while their next owners are busy or silent',
 };
 
 /**

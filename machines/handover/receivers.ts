@@ -106,18 +106,17 @@ export function receiverOf(snapshot: GroupSnapshot, task: string): Member | unde
 }
 
 /**
- * Whether a receiver has yet to show that it is live since the move was planned. Outside a drain, a
- * stateless task needs less evidence, because a wrong guess discards no state.
+ * Whether a receiver has yet to apply an assignment, or to show that it is live since the move was planned.
+ * Outside a drain, a stateless task needs less evidence, because a wrong guess discards no state.
  */
 export function isSilent(view: HandoverView, receiver: Member, subtopologyId: string): boolean {
-  const { group, transient, context } = view;
+  const { group, transient } = view;
   // A classic member hears of its tasks in a rebalance, which waits for the revocation.
   if (receiver.classic !== undefined) return false;
   const state = transient.members.get(receiver.memberId);
-  // A Java client sends heartbeats even while its stream thread is blocked.
-  const sinceMs = isJavaClient(state) ? state?.unacknowledgedSinceMs : undefined;
-  if (sinceMs !== undefined && isOverdue(context, sinceMs, context.settings.heartbeatIntervalMs))
-    return true;
+  // A Java client sends heartbeats even while its stream thread is busy or blocked. That thread applies
+  // one assignment in each poll, so a task that followed an unacknowledged one would pause for two polls.
+  if (isJavaClient(state) && state?.unacknowledgedSinceMs !== undefined) return true;
   const firstEpoch = frozenAssignment(view)?.firstEpoch;
   if (isLive(view, receiver, firstEpoch)) return false;
   const isStateless = transient.configured?.subtopologies.some(

@@ -26,7 +26,7 @@ import type { HandoverView, HeartbeatFacts } from './view.ts';
  *   stand still until the placeholder has rejoined. A task without a receiver needs no grant.
  * - `targetDue`: the next target may lack the receiver, or leave the task where it is. If that target
  *   is itself waiting for handovers, those to remaining members go ahead.
- * - `receiverSilent`: the task would stand still until the receiver's session ends.
+ * - `receiverSilent`: the task would stand still until the receiver's thread polls, or its session ends.
  * - `demotionDeferred`: a demotion delays a Java member's next assignment, which would prolong the pause
  *   of a task without an owner that the member can take over.
  * - `taskUnacknowledged`: a busy stream thread applies an assignment even if a later one has overtaken it,

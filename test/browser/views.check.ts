@@ -89,7 +89,7 @@ describe('console views', () => {
     // This starts an epoch in which orders-2 has not been heard.
     await group.join('orders-3');
     await open('tasks');
-    const held = /Held.*because orders-2 is to receive a task and has yet to show/;
+    const held = /Held.*because orders-2 is to receive a task, but is busy or silent/;
     await expectCount(rows(page, 'Not yet on target').filter({ hasText: held }), 8);
     await expectAccessibleAtBothWidths(page, 'held-tasks');
     await group.settle();

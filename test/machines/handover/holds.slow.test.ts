@@ -116,8 +116,9 @@ describe('a handover between Java clients', () => {
     function withUnappliedPromotion(): JavaGroup {
       const group = new JavaGroup();
       group.coordinator.settings = { ...group.coordinator.settings, numWarmupReplicas: 0 };
+      // No holder would revoke a task for a busy B, so A first gives up both.
       for (const targets of [
-        { A: '0:[0]|[]', B: '0:[1-2]|[]' },
+        { A: '[]|[]', B: '0:[1-2]|[]' },
         { A: '[]|[]', B: '0:[0-2]|[]' },
       ]) {
         group.retarget(targets);

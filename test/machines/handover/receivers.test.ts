@@ -424,6 +424,19 @@ describe('a receiver whose stream thread is blocked', () => {
     expect(group.progress('pA').state).to.equal('safe');
   });
 
+  it('gets no running task from the moment at which it has an assignment to acknowledge', () => {
+    const group = withTarget({ A: '0:[0]', B: '0:[1]' });
+    group.rebalance();
+    while (group.activeOf('B') !== '0:[1]') runBlocked(group, 1);
+    group.target({ B: '0:[0-1]' });
+    group.drain('pA');
+    runBlocked(group, 5);
+    expect(holdsOf(group)).to.deep.equal(['0_0 receiverSilent B']);
+    group.heartbeat('B', 'told');
+    group.heartbeat('A', 'told');
+    expect(group.activeOf('A')).to.equal('[]');
+  });
+
   it('gets no further running task', () => {
     const group = withTarget({ A: '0:[0]', B: '0:[1]' });
     group.rebalance();
