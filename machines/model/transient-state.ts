@@ -255,7 +255,7 @@ export type MovePart =
   | 'takingOver'
   /** The member is granted a task that is running elsewhere, and can continue it at once. */
   | 'readyReceiver'
-  /** The member is the holder or the receiver of a draining task that waits for a warm-up slot. */
+  /** The member is draining, and runs a task that waits for a warm-up slot. */
   | 'queuedInDrain'
   /** The member loses a task that it was still restoring. */
   | 'restoringHolder';

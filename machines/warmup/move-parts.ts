@@ -26,10 +26,8 @@ export function findParts(
     if (move.kind === 'staged') {
       const { warming, interim, runner } = move;
       if (interim === 'drain') add(runner, 'readyReceiver');
-      if (warming === 'noRoom' && builder.group.drainMarks.has(runner)) {
+      if (warming === 'noRoom' && builder.group.drainMarks.has(runner))
         add(runner, 'queuedInDrain');
-        add(owner, 'queuedInDrain');
-      }
       // The size is also measured while the owner has not been heard, as after a load.
       if (warming === 'measuring' || (warming === 'unheard' && canMeasure))
         add(owner, 'awaitingSizes');

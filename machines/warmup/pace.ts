@@ -21,12 +21,6 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { frozenAssignment } from './intermediate.ts';
 
 /**
- * The members whose draining tasks wait for a slot get the handover interval only if there are at most
- * this many. Those of a large drain would fill `handover.members.max`, which all groups share.
- */
-const FAST_QUEUED_MAX = 8;
-
-/**
  * Whether a member should heartbeat at the handover interval because its tasks are about to change.
  * It may be waiting for changelog sizes, for a warm-up slot or for a replica's promotion.
  */
@@ -36,9 +30,6 @@ export function expectsTasksSoon(builder: DecisionBuilder, memberId: string): bo
     frozen !== undefined &&
     (hasPart(frozen, memberId, 'awaitingSizes') ||
       hasPart(frozen, memberId, 'takingOver') ||
-      (hasPart(frozen, memberId, 'queuedInDrain') &&
-        (frozen.partCounts.queuedInDrain ?? 0) <= FAST_QUEUED_MAX &&
-        drainsInRounds(builder)) ||
       frozen.refinement.nextInLine.has(memberId));
   return isListed || isAboutToTakeOver(builder, memberId);
 }

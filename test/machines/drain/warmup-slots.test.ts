@@ -57,7 +57,7 @@ describe('the warm-up slots of a drain', () => {
     });
   }
 
-  it('shorten the intervals of all members while draining tasks wait for them', () => {
+  it('give all members an interval of one second while draining tasks wait for them', () => {
     const intervals = [['B1'], SIX_THREADS].map((threads) => {
       const fixture = scalingOut(20, threads);
       const { coordinator } = fixture;
@@ -71,29 +71,8 @@ describe('the warm-up slots of a drain', () => {
       return ['A', 'B1', 'C'].map((name) => fixture.heartbeat(name)?.heartbeatIntervalMs);
     });
     expect(intervals).to.deep.equal([
-      [300, 300, 1_000],
+      [1_000, 1_000, 1_000],
       [5_000, 1_000, 5_000],
-    ]);
-  });
-
-  it('give waiting members the handover interval only if there are at most eight', () => {
-    const intervals = [7, 8].map((length) => {
-      const threads = Array.from({ length }, (_, index) => `B${index}`);
-      const settings = { numWarmupReplicas: 2, drainWarmupsMax: 20 };
-      const fixture = new DrainFixture({ topology: 'T', in: 48, settings }).start('A');
-      const { coordinator } = fixture;
-      coordinator.coordinatorSettings = {
-        ...coordinator.coordinatorSettings,
-        handoverHeartbeatIntervalMs: 300,
-      };
-      for (const name of threads) fixture.join(name);
-      fixture.drain('pA');
-      warmupCount(fixture);
-      return ['A', 'B0'].map((name) => fixture.heartbeat(name)?.heartbeatIntervalMs);
-    });
-    expect(intervals).to.deep.equal([
-      [300, 300],
-      [1_000, 1_000],
     ]);
   });
 
