@@ -396,13 +396,12 @@ function planWithReplicas(
   const siblingId = siblingWith(index, replicas[0] ?? NONE, index.targetOwners[movement] ?? NONE);
   const gap = reports.gapOf(movement, replicas[0] ?? NONE, lag);
   const progress = { lag: gap, restoringLag, sample, acceptableRecoveryLag, siblingId };
-  let wait = updateWait(before, processId, progress, nowMs);
+  const wait = updateWait(before, processId, progress, nowMs);
   if (lag !== undefined && lag <= acceptableRecoveryLag) {
+    // A slow thread's lag is acceptable only just after each poll, which must not restart the deadline.
     const approach = before?.processId === processId ? before.approach : undefined;
     return planHandover(planner, movement, replicas, lag, withApproach(wait, approach));
   }
-  // A lag that is briefly unknown between two measurements does not restart the approach.
-  if (lag !== undefined) wait = withApproach(wait, undefined);
   const idleAtMs = idleDeadlineMs(wait, progress, limits);
   if (idleAtMs <= nowMs) return plan('atRest', { lag, wait });
   const grant = (reason: GrantReason) => plan(reason, { lag, wait, expiresAtMs: idleAtMs });

@@ -238,6 +238,35 @@ function backlog(
   };
 }
 
+/**
+ * Each of two tasks gets 300 records per second. The receiver needs 8 s for the records of one poll,
+ * and publishes the offset of its warm-up only then, so that lag is acceptable for 3 s of each poll.
+ */
+const SLOW_RECEIVER: Scenario = {
+  id: 'slow-receiver',
+  title: 'drains a task with steady writes to a thread that polls every 8 s within 60 s',
+  options: { tasks: 2, feedIntervalMs: 50 },
+  flags: ['--set', 'group.streams.acceptable.recovery.lag=1000'],
+  async run(app, gateway) {
+    await app.createTopics();
+    await Promise.all([app.start('a'), app.start('b')]);
+    await app.settled(2);
+    await fill(app, 2, 3_000);
+    await app.update('b', { slowMs: 8 });
+    await app.feed(30);
+    const pollMs = async () =>
+      (await app.metrics('b', 'consumer-metrics'))['time-between-poll-max'] ?? 0;
+    await waitFor('the backlog', async () => (await pollMs()) >= 8_000, WAIT);
+    const startMs = Date.now();
+    await new Rollout(app, gateway).drain(['a']);
+    const ms = Date.now() - startMs;
+    console.log(`      ${app.id}: the drain took ${ms} ms`);
+    await app.update('b', { slowMs: 0 });
+    await app.expectExactOutput();
+    expect(ms).to.be.at.most(60_000);
+  },
+};
+
 const RELIEVED: Scenario = {
   id: 'relieved',
   title: 'continues the warm-ups of in-memory stores after standbys have ended the drain',
@@ -358,6 +387,8 @@ extendedSuite('the warm-ups of a drain', () => {
     ]);
     defineScenarios(scenarios, () => cluster());
   });
+
+  describe('with a slow receiver', () => defineScenarios([SLOW_RECEIVER], () => cluster()));
 
   describe('alone', () => defineScenarios([QUICK_TASKS], () => cluster()));
 });

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import {
   handOver,
@@ -172,6 +173,32 @@ describe('refine(): versions and waits (WU-16)', () => {
     expect(
       handOver({ has: '[]|[]|0:[1]' }, { waits, nowMs: 5000, waitMaxMs: 1000 }).moves,
     ).to.deep.equal(['0_1 stays A, warmup']);
+  });
+
+  it('grants a task at the deadline if its slow receiver reports an acceptable lag only after each poll', () => {
+    const { placement: rules } = resolveBehaviour('kip');
+    let waits: RefinerInput['waits'] = new Map();
+    // The thread publishes its offset every 8 s, and the changelog grows by 30 records per second.
+    const moves = [0, 4, 8, 12, 16].map((seconds) => {
+      const polls = Math.floor(seconds / 8);
+      const reports = `0_1:${950 + 245 * polls}/${1000 + 30 * seconds}`;
+      const members = {
+        A: { has: '0:[1]', isDraining: true },
+        B: { has: '0:[7]|[]|0:[1]', target: '0:[1,7]', reports },
+      };
+      const refinement = refineOrThrow(
+        refinerInput(members, { rules, waits, nowMs: 1000 * seconds }),
+      );
+      waits = refinement.waits;
+      return movesOf(refinement)[0];
+    });
+    expect(moves).to.deep.equal([
+      '0_1 stays A, handover',
+      '0_1 stays A, warmup',
+      '0_1 stays A, handover',
+      '0_1 stays A, warmup',
+      '0_1 to B, caughtUp',
+    ]);
   });
 
   it('waits indefinitely if the limit is 0', () => {
