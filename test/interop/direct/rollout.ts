@@ -161,7 +161,6 @@ export class Rollout {
     names: readonly string[],
     route: 'drain' | 'undrain' = 'drain',
     options: { readonly activeOnly?: boolean } = {},
-    timeoutMs = WAIT.timeoutMs,
   ): Promise<void> {
     const { members } = await this.#app.group('its state', () => true);
     const processIds = names.map((name) => this.membersOf(name, members)[0]?.processId);
@@ -175,7 +174,6 @@ export class Rollout {
     };
     await waitFor(`the ${route} of ${names} in ${this.#app.id}`, isSafe, {
       ...WAIT,
-      timeoutMs,
       details: () => body,
     });
   }
