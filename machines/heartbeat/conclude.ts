@@ -4,7 +4,7 @@ import { solicitPush } from '../description/solicit.ts';
 import { explainReconciliation } from '../explain/explain-reconciliation.ts';
 import { holdsOf } from '../handover/holds.ts';
 import { permittedTasks, repeatPlan } from '../handover/permitted-tasks.ts';
-import { recordHeartbeat } from '../handover/receivers.ts';
+import { latestTasksOf, recordHeartbeat } from '../handover/receivers.ts';
 import { changesRole, trackRoleChange } from '../handover/role-changes.ts';
 import { isEpochUnconfirmed } from '../membership/epoch.ts';
 import { ownedTasks } from '../membership/owned.ts';
@@ -15,7 +15,8 @@ import type { Member } from '../model/member.ts';
 import { sameTasksByRole } from '../model/task-list.ts';
 import type { TasksByRole } from '../model/tasks.ts';
 import {
-  BYSTANDER_HEARTBEAT_INTERVAL_MS,
+  isWithin,
+  MEDIUM_HEARTBEAT_INTERVAL_MS,
   RESTORING_HEARTBEAT_INTERVAL_MS,
 } from '../model/timing.ts';
 import type { MemberTransientState } from '../model/transient-state.ts';
@@ -177,43 +178,50 @@ function chooseInterval(
   const shortIntervalMs = isHandingOver
     ? handoverIntervalOf(builder, member)
     : Math.max(handoverHeartbeatIntervalMs, RESTORING_HEARTBEAT_INTERVAL_MS);
-  const wantedMs = onShortInterval
-    ? shortIntervalMs
-    : bystanderIntervalMs(builder, member, statuses);
+  const wantedMs = onShortInterval ? shortIntervalMs : mediumIntervalMs(builder, member, statuses);
   return { intervalMs: Math.min(wantedMs, heartbeatIntervalMs), onShortInterval, isAwaited };
 }
 
 /** Each member gets a map of all endpoints, so the cost of a move grows with their square. */
 const FAST_ENDPOINTS_MAX = 1_000;
-/** In a larger group, a faster drain is not worth five times as many heartbeats. */
-const FAST_BYSTANDERS_MAX = 1_000;
+/** In a larger group, neither a faster drain nor a measured pause is worth five times as many heartbeats. */
+const FAST_MEMBERS_MAX = 1_000;
 
 /**
- * Returns the longest heartbeat interval for a member while the tasks of others move, or infinity if
- * it needs none. A member that serves interactive queries learns of those moves only from a response,
- * and sends queries to the former owner until then. Any member delays a drain that takes several rounds.
+ * Returns the longest heartbeat interval for a member that is in no handover, or infinity if it needs none.
+ *
+ * - A member that serves interactive queries learns of other members' moves only from a response, and
+ *   sends queries to the former owner until then.
+ * - Any member delays a drain that takes several rounds.
+ * - A member acknowledges new active tasks before it opens them, so only its next heartbeat can report
+ *   their restoration. After the regular interval, a restoration of 4 s would have ended unseen.
  *
  * The member does not count toward `handover.members.max`, which leaves the short interval to the
- * members of those moves, and it slows down while they exhaust that limit.
+ * members of handovers, and it slows down while they exhaust that limit.
  */
-function bystanderIntervalMs(
+function mediumIntervalMs(
   builder: DecisionBuilder,
   member: Member,
   statuses: readonly Status[],
 ): number {
   const { group, context } = builder;
   const { handoverHeartbeatIntervalMs } = context.coordinator;
-  const followsMoves =
-    group.offTarget.size > 0 &&
-    (member.userEndpoint === null
-      ? group.members.size <= FAST_BYSTANDERS_MAX && drainsInRounds(builder)
-      : group.endpointCount <= FAST_ENDPOINTS_MAX) &&
+  const hasEndpoint = member.userEndpoint !== null;
+  const { tasksChangedAtMs } = builder.transientOf(member.memberId);
+  const isNeeded =
+    (group.offTarget.size > 0 && (hasEndpoint || drainsInRounds(builder))) ||
+    (isWithin(2 * MEDIUM_HEARTBEAT_INTERVAL_MS, tasksChangedAtMs, context.nowMs) &&
+      latestTasksOf(member).length > 0);
+  const isAllowed =
+    (hasEndpoint
+      ? group.endpointCount <= FAST_ENDPOINTS_MAX
+      : group.members.size <= FAST_MEMBERS_MAX) &&
     handoverHeartbeatIntervalMs > 0 &&
     context.mayShortenInterval &&
     context.behaviour.warmups &&
     allowsProgress(statuses);
-  return followsMoves
-    ? Math.max(handoverHeartbeatIntervalMs, BYSTANDER_HEARTBEAT_INTERVAL_MS)
+  return isNeeded && isAllowed
+    ? Math.max(handoverHeartbeatIntervalMs, MEDIUM_HEARTBEAT_INTERVAL_MS)
     : Number.POSITIVE_INFINITY;
 }
 

@@ -10,8 +10,8 @@ export const PROMOTION_MS = 1_000;
 export const RESTORING_HEARTBEAT_INTERVAL_MS = 1_000;
 /** Shorter than that heartbeat interval, so that every such heartbeat can carry a report. */
 export const RESTORING_REPORT_INTERVAL_MS = 500;
-/** The heartbeat interval of a member that must follow the moves of other members' tasks. */
-export const BYSTANDER_HEARTBEAT_INTERVAL_MS = 1_000;
+/** The heartbeat interval of a member that must follow other members' moves, or report its new tasks. */
+export const MEDIUM_HEARTBEAT_INTERVAL_MS = 1_000;
 /** A replica that is still restoring advances by more than the acceptable lag in this time. */
 export const IDLE_REPLICA_MS = 10_000;
 

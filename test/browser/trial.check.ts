@@ -19,6 +19,8 @@ const GROUP = 'orders-trial';
 const TASKS = 6;
 /** A task has twice the default acceptable recovery lag, and one thread restores all tasks in 24 s. */
 const SLOWED = { records: TASKS * 20_000, keys: 6_000, restoreRate: 5_000 };
+/** One thread restores all tasks in 3.4 s, which is less than the regular heartbeat interval. */
+const BRIEF = { ...SLOWED, restoreRate: 35_000 };
 /** The state that the page asks for. */
 const REAL = { records: TASKS * 2_000_000, keys: 300_000, restoreRate: 0 };
 /** Every task has output within this time, and Headgate has seen it run. */
@@ -27,14 +29,37 @@ const OUTPUT_MS = 8_000;
 const RECORDS_PER_COMMAND = 120_000;
 
 describe('the trial in docs/getting-started.md, with a slowed restoration', function () {
-  followTrial(this, SLOWED);
+  followTrial(this, SLOWED, expectLongStop);
+});
+
+describe('the trial in docs/getting-started.md, with a restoration of a few seconds', function () {
+  followTrial(this, BRIEF, ({ stop, stopInOutput, drain }) => {
+    expect(Math.max(...stopInOutput)).to.be.above(3_000);
+    for (const [task, ms] of stop.entries())
+      expect(ms, `the pause of task ${task}`).to.be.closeTo(stopInOutput[task] ?? 0, 1_500);
+    expect(Math.max(...drain)).to.be.below(Math.max(...stop) / 2);
+  });
 });
 
 extendedSuite('the trial in docs/getting-started.md, with real state', function () {
-  followTrial(this, REAL);
+  followTrial(this, REAL, expectLongStop);
 });
 
-function followTrial(suite: Mocha.Suite, { records, keys, restoreRate }: typeof REAL): void {
+/** The longest pause of each task in milliseconds, on the timeline and in the output. */
+type Pauses = Record<'stop' | 'stopInOutput' | 'drain' | 'drainInOutput', readonly number[]>;
+
+function expectLongStop({ stop, stopInOutput, drain, drainInOutput }: Pauses): void {
+  expect(Math.max(...stop)).to.be.above(10_000);
+  expect(Math.max(...drain, ...drainInOutput)).to.be.below(
+    Math.min(Math.max(...stop), Math.max(...stopInOutput)) / 3,
+  );
+}
+
+function followTrial(
+  suite: Mocha.Suite,
+  { records, keys, restoreRate }: typeof REAL,
+  expectPauses: (pauses: Pauses) => void,
+): void {
   suite.timeout(900_000);
   const cluster = useCluster('4.4.0', '4.4.0');
   let page: Page;
@@ -140,14 +165,10 @@ function followTrial(suite: Mocha.Suite, { records, keys, restoreRate }: typeof 
     const stopInOutput = await outputGapsMs(stoppedAtMs, drainedAtMs);
     const drainInOutput = await outputGapsMs(drainedAtMs, endedAtMs);
     const summary = (await page.getByLabel('Pauses').locator('p').allTextContents()).join('\n');
-    console.log(
-      `      Pauses in ms: ${JSON.stringify({ stop, stopInOutput, drain, drainInOutput })}\n${summary}`,
-    );
+    const pauses = { stop, stopInOutput, drain, drainInOutput };
+    console.log(`      Pauses in ms: ${JSON.stringify(pauses)}\n${summary}`);
     expect(stop).to.have.length(TASKS);
-    expect(Math.max(...stop)).to.be.above(10_000);
-    expect(Math.max(...drain, ...drainInOutput)).to.be.below(
-      Math.min(Math.max(...stop), Math.max(...stopInOutput)) / 3,
-    );
+    expectPauses(pauses);
     expect(summary).to.match(/paused for .*\d s\. Cause: first/);
     expect(summary).to.match(/paused .*\d m?s\. Cause: .*drain of process second/);
     const pictures = process.env['TEST_SCREENSHOTS'];

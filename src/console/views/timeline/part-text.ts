@@ -33,7 +33,7 @@ export const isNotablePause = (part: TimelinePart): boolean =>
 export const isBriefPause = (part: TimelinePart): boolean =>
   part.kind === 'pause' && !isNotablePause(part);
 
-/** A brief pause is a lower bound, because a restoration that ends before the next heartbeat is not seen. */
+/** A brief pause is a lower bound, because a restoration that ends before the first report is not seen. */
 export function durationText(part: TimelinePart): string {
   if (isBriefPause(part)) return `at least ${formatDuration(durationOf(part))}`;
   const qualifier = part.accuracy === 'estimate' ? 'about ' : 'at least ';
