@@ -6,13 +6,13 @@ import {
   findRegressions,
   type Row,
   readTable,
+  writesOfTwoTasks,
   writeTable,
 } from './placement/drain-table.ts';
-import { RESTORED_PER_SECOND } from './placement/stream-thread.ts';
 
 const IS_UPDATE = process.env['DRAINS_UPDATE'] === '1';
 
-/** Each mutant replaces one expression under `machines/`, and names a row that it slows down. */
+/** Each mutant replaces one expression under `machines/`, and names a row with a figure that it worsens. */
 const MUTANTS = [
   {
     fault: 'the next warm-ups wait for a handover',
@@ -22,6 +22,37 @@ const MUTANTS = [
       '(occupied >= slots || index.taskIndex.countIn(index.members[targetOwner].assigned.warmup) >= warmupsMax)',
     ],
     name: 'quick-16-backlog-8',
+    figure: 'drain',
+  },
+  {
+    fault: 'a holder waits only for a receiver whose acknowledgement is overdue',
+    edit: [
+      'handover/receivers',
+      'state?.unacknowledgedSinceMs !== undefined',
+      'isOverdue(view.context, state?.unacknowledgedSinceMs, view.context.settings.heartbeatIntervalMs)',
+    ],
+    name: 'busy-two-threads',
+    figure: 'pause',
+  },
+  {
+    fault: 'a holder whose tasks wait for a slot gets the handover interval',
+    edit: [
+      'warmup/pace',
+      "hasPart(frozen, memberId, 'takingOver')",
+      "hasPart(frozen, memberId, 'takingOver') || hasPart(frozen, memberId, 'queuedInDrain')",
+    ],
+    name: 'large-6',
+    figure: 'heartbeats',
+  },
+  {
+    fault: 'an unacceptable lag restarts the deadline of a handover',
+    edit: [
+      'warmup/plan-movement',
+      'wait: continued,',
+      'wait: continued && withApproach(continued),',
+    ],
+    name: 'slow-receiver',
+    figure: 'drain',
   },
   {
     fault: 'a drain may fill all its slots on one thread',
@@ -31,6 +62,7 @@ const MUTANTS = [
       'allocateSlots(index, reports, plans, { ...input, warmupsMax: input.drainWarmupsMax })',
     ],
     name: 'busy-110-backlog',
+    figure: 'drain',
   },
 ] as const;
 
@@ -47,8 +79,7 @@ describe('the table of drains', () => {
     for (const row of rows) {
       const { changelogs } = drainOf(row).scenario;
       expect(changelogs.length, row.inputs.name).to.be.within(1, 48);
-      const written = 2 * Math.max(...changelogs.map(({ recordsPerSecond }) => recordsPerSecond));
-      expect(written, row.inputs.name).to.be.at.most(0.8 * RESTORED_PER_SECOND);
+      expect(writesOfTwoTasks(row), row.inputs.name).to.be.at.most(0.8);
     }
   });
 
@@ -77,7 +108,7 @@ describe('the table of drains', () => {
     ]);
   });
 
-  for (const { fault, edit, name } of IS_UPDATE ? [] : MUTANTS) {
+  for (const { fault, edit, name, figure } of IS_UPDATE ? [] : MUTANTS) {
     it(`fails the row ${name} if ${fault}`, async () => {
       const mutated = await importMutant<{ measureDrain: typeof measureDrain }>(
         './placement/busy-drain.js',
@@ -85,7 +116,7 @@ describe('the table of drains', () => {
       );
       const row = rows.find(({ inputs }) => inputs.name === name) ?? expect.fail(`No row ${name}`);
       const regressions = findRegressions(row, mutated.measureDrain(drainOf(row)));
-      expect(regressions.join()).to.contain('drain rose');
+      expect(regressions.join()).to.contain(`${figure} rose`);
     });
   }
 });
