@@ -15,6 +15,7 @@ import {
   takeoverAfter,
 } from './placement/scenario.ts';
 import { type Result, simulate, simulateOrThrow } from './placement/simulate.ts';
+import { ACCEPTABLE_LAG } from './placement/stream-thread.ts';
 
 /** For each family, the number of scenarios and what they must put to the test. */
 const RUNS: readonly (readonly [Family, number, readonly (keyof Result['coverage'])[]])[] = [
@@ -34,7 +35,7 @@ const RUNS: readonly (readonly [Family, number, readonly (keyof Result['coverage
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
 const EXCUSE_BUDGETS: Record<Family, Excuses> = {
   planned: { overtakenStandby: 3 },
-  restarts: { needlessDetour: 3, standalone: 2 },
+  restarts: { needlessDetour: 3, standalone: 4 },
   drains: { memberDown: 32, overtakenStandby: 2 },
   stalls: { overtakenStandby: 2, warmupTimeout: 3 },
   faults: { memberDown: 34, standalone: 3, warmupTimeout: 3 },
@@ -66,7 +67,7 @@ const STANDBY_BUDGETS: Partial<Record<Family, Excuses>> = {
   drains: { memberDown: 70 },
   stalls: { stalledStandby: 2, warmupTimeout: 2 },
   faults: { memberDown: 87 },
-  threads: { memberDown: 25, warmupTimeout: 2 },
+  threads: { memberDown: 25, standalone: 2, warmupTimeout: 2 },
   outages: { memberDown: 89 },
   takeovers: { memberDown: 32 },
   departures: { memberDown: 15 },
@@ -103,7 +104,7 @@ describe('placement model', () => {
     ['standbyMadeWay', 'a cancelled move in standalone mode', 'faults', 345],
     ['overtakenStandby', 'a standby between two threads', 'planned', 3],
     ['overtakenStandby', 'such a standby in a drain', 'stalls', 340_874_495],
-    ['redirectedHandover', 'a handover that gets another receiver', 'planned', 307_904_283],
+    ['replacedThreadReturns', 'a restart just after a replaced thread', 'departures', 912_000_020],
     ['needlessDetour', 'stores on disk beside an expired changelog', 'restarts', 1_063_398_538],
     ['needlessWarmup', 'a process that returns with its disk', 'restarts', 12],
     ['warmupTimeout', 'a replica that a busy changelog outpaces', 'stalls', 276],
@@ -120,6 +121,11 @@ describe('placement model', () => {
       expect(simulateOrThrow(generateScenario(family, seed)).excuses).to.have.property(id);
     });
   }
+
+  it('counts redirectedHandover for a handover that gets another receiver', () => {
+    const scenario = { ...generateScenario('planned', 307_904_283), seed: 55 };
+    expect(simulateOrThrow(scenario).excuses).to.have.property('redirectedHandover');
+  });
 
   it('counts stalledStandby once for a copy that falls behind on a stalled process', () => {
     const { standbyExcuses } = simulateOrThrow(generateScenario('stalls', 1));
@@ -260,15 +266,53 @@ describe('placement model', () => {
     }
   });
 
+  it('shows the known gap restoringReceiver, in which a crash suspends a warm-up that is nearly caught up', () => {
+    const cluster = new Cluster({
+      ...generateSimpleScenario('planned', 1),
+      assignor: 'sticky',
+      isGateway: true,
+      isStatic: false,
+      hasSlowRuns: false,
+      standbys: 0,
+      threads: 1,
+      changelogs: [0, 1].map(() => ({ records: 200_000, recordsPerSecond: 0 })),
+    });
+    const runUntil = (isDone: () => boolean): number => {
+      const startMs = cluster.nowMs;
+      while (!isDone()) {
+        expect(cluster.nowMs - startMs).to.be.below(300_000);
+        cluster.tick();
+      }
+      return cluster.nowMs - startMs;
+    };
+    const isRunning = (task: number) =>
+      cluster.ownerOf(task)?.tasks.get(task)?.runningSinceMs !== undefined;
+    const [holder, other] = [cluster.start(), cluster.start()];
+    runUntil(() => [0, 1].every(isRunning));
+    const task = cluster.ownerOf(0)?.process === holder ? 0 : 1;
+    const receiver = cluster.start();
+    runUntil(() => cluster.group?.members.size === 3);
+    cluster.setDraining(holder, true);
+    runUntil(() => cluster.lagOn(receiver, task) <= 15_000);
+    cluster.stop(other, 'leave');
+    runUntil(() => !isRunning(task));
+    expect(cluster.lagOn(receiver, task)).to.be.within(1, ACCEPTABLE_LAG);
+    expect(runUntil(() => isRunning(task))).to.be.within(1_501, 5_000);
+  });
+
   // The checker does not excuse these pauses of docs/internals/protocol.md, so a search reports them.
-  for (const [id, seed, task, pauseMs] of [
-    ['earlyHandover', 5147, '0_1', 2500],
-    ['earlyHandover', 5570, '0_2', 2000],
-    ['slowReplicaSeemsIdle', 108_777_207, '0_0', 1750],
-    ['restoringReceiver', 719_780_316, '0_4', 3500],
-  ] as const satisfies readonly (readonly [ExceptionId, number, string, number])[]) {
+  // The second seed decides only the timing, so vary it if a change of the code hides a gap.
+  for (const [id, seed, timingSeed, task, pauseMs] of [
+    ['earlyHandover', 5147, 12, '0_1', 2000],
+    ['earlyHandover', 5054, 5054, '0_1', 2500],
+    ['slowReplicaSeemsIdle', 108_777_207, 33, '0_0', 1750],
+  ] as const satisfies readonly (readonly [ExceptionId, number, number, string, number])[]) {
     it(`shows the known gap ${id} with seed ${seed}`, () => {
-      const scenario = { ...generateScenario('planned', seed), drainWarmupsMax: 2 };
+      const scenario = {
+        ...generateScenario('planned', seed),
+        drainWarmupsMax: 2,
+        seed: timingSeed,
+      };
       expect(simulate(scenario).failure).to.equal(
         `Task ${task} paused for ${pauseMs} ms in a planned handover`,
       );

@@ -1,4 +1,5 @@
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { runRandomDrain } from '../model/placement/random-drain.ts';
 import { searchSeed as placement } from '../model/placement/search-seed.ts';
 import { searchSeedWithRollout as exploration } from '../model/search-seed.ts';
 import { searchSeed as failure } from '../support/ha-simulation/search-seed.ts';
@@ -7,7 +8,9 @@ import type { Excused, SearchLimits, Tally } from './tally.ts';
 /** Runs one seed, and throws if it violates an invariant. */
 export type Model = (seed: number) => Excused | Promise<Excused>;
 
-export const MODELS = { failure, placement, exploration } satisfies Record<string, Model>;
+const drains: Model = (seed) => runRandomDrain(seed).excuses;
+
+export const MODELS = { failure, placement, exploration, drains } satisfies Record<string, Model>;
 export type ModelName = keyof typeof MODELS;
 
 /** Gives each model an equal share of the time. Every model runs at least one seed. */

@@ -70,6 +70,7 @@ export const EXCEPTIONS = {
   warmupsDisabled: ofPromise(4, 'warm-ups are disabled'),
   clientWithoutOffsets: ofPromise(4, 'clients before 4.4'),
   receiverFailed: ofPromise(4, 'a receiver that fails after its last heartbeat'),
+  grantedTaskFellBehind: ofPromise(4, 'a granted task can fall behind again'),
   statelessNewcomer: ofPromise(4, 'a stateless task whose receiver has just joined'),
   interruptedPromotion: knownGap(4, 'whose promotion is interrupted'),
   grownStore: knownGap(4, 'stores that have grown since they were measured'),
@@ -127,6 +128,16 @@ export const EXCEPTIONS = {
   needlessDetour: placementGap('several stores are on disk'),
   needlessWarmup: placementGap('a process returns with its disk'),
   replicaAfterDrain: placementGap('a replica is revoked before its member has opened it'),
+  replacedThreadReturns: placementGap(
+    'a process stops within a session timeout of replacing a thread',
+  ),
+  crowdedReplica: placementGap('a replica shares its thread with many others'),
+  busyReceiver: placementGap("a task's next owner has earlier assignments to apply"),
+  outdatedReplica: placementGap(
+    'a slow thread opens a replica that has since been given to another',
+  ),
+  unreportedStandby: placementGap('a slow thread has yet to report that a standby has caught up'),
+  reopenedStandby: placementGap('a slow thread closes a standby that its process is to open again'),
 
   // The faults of Kafka that end a stream thread
   noMetadata: threadDeath('Topic not present in metadata'),

@@ -2,12 +2,21 @@
 
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { Chance } from '../../differential/chance.ts';
+import { addExcuses, type Excuses } from '../../support/exceptions.ts';
 import { Cluster } from './cluster.ts';
 import { PlacementChecker } from './placement-checker.ts';
 import { generateSimpleScenario, type Scenario } from './scenario.ts';
-import { ACCEPTABLE_LAG, type Process, RESTORED_PER_SECOND, TICK_MS } from './stream-thread.ts';
+import {
+  ACCEPTABLE_LAG,
+  type Process,
+  RESTORED_PER_SECOND,
+  statefulTasks,
+  TICK_MS,
+} from './stream-thread.ts';
 
 const DRAIN_MS_MAX = 1_500_000;
+/** A drain that has not ended must have made progress in this much of its last time. */
+export const STALL_MS = 600_000;
 
 /** What happens while the first process drains, and how long after the start of that drain. */
 export const COMPLICATIONS_AT_MS = {
@@ -40,6 +49,12 @@ export type DrainFigures = {
   readonly pausedTaskSeconds: number;
   /** Those of all members during the time of the drain. */
   readonly heartbeats: number;
+};
+
+export type DrainResult = DrainFigures & {
+  /** Whether the drain has not ended, and in its last {@link STALL_MS} neither moved a task nor reduced the lag of its warm-ups. */
+  readonly hasStalled: boolean;
+  readonly excuses: Excuses;
 };
 
 /** Returns a gateway's group of one process, without any random variation. */
@@ -77,7 +92,7 @@ export function busyDrain(seed: number, writeShare: number, drainWarmupsMax = 20
  *
  * @throws With the end of the history if the checker finds a violation.
  */
-export function measureDrain(drain: Drain): DrainFigures {
+export function measureDrain(drain: Drain): DrainResult {
   const run = new DrainRun(drain);
   try {
     return run.measure();
@@ -108,7 +123,7 @@ class DrainRun {
     this.#pausesMs = this.#tasks.map(() => 0);
   }
 
-  measure(): DrainFigures {
+  measure(): DrainResult {
     const { cluster } = this;
     const { complication } = this.#drain;
     const [first, second] = this.#startGroup();
@@ -117,8 +132,10 @@ class DrainRun {
       cluster.processes.map((each) => [each, this.#tasks.map((task) => cluster.lagOn(each, task))]),
     );
     this.#startDrain(first);
+    let earlier = this.#progress();
     const hasEnded = this.#runUntil(() => {
       this.#notePauses();
+      if (cluster.nowMs === startMs + DRAIN_MS_MAX - STALL_MS) earlier = this.#progress();
       if (cluster.nowMs === startMs + COMPLICATIONS_AT_MS[complication])
         this.#complicate(first, second);
       for (const process of this.#draining)
@@ -128,12 +145,20 @@ class DrainRun {
     const drainSeconds = hasEnded ? (cluster.nowMs - startMs) / 1000 : Number.POSITIVE_INFINITY;
     const heartbeats = cluster.heartbeatCount - startCount;
     const floorSeconds = this.#mostRecordsLacked(lags) / RESTORED_PER_SECOND;
+    const { owners, lag } = this.#progress();
+    // The lag of a replica that has caught up fluctuates, which is no progress.
+    const hasStalled =
+      !hasEnded && owners === earlier.owners && lag + ACCEPTABLE_LAG >= earlier.lag;
     const hasResumed = () => {
       this.#notePauses();
       return this.#isRunning();
     };
     if (hasEnded && !this.#runUntil(hasResumed)) throw new Error('A task does not run again');
+    const excuses = { ...this.#checker.promises.excuses };
+    addExcuses(excuses, this.#checker.standbyExcuses);
     return {
+      hasStalled,
+      excuses,
       floorSeconds,
       drainSeconds,
       longestPauseSeconds: this.#longestPauseMs / 1000,
@@ -190,6 +215,20 @@ class DrainRun {
       if (isDone()) return true;
     }
     return false;
+  }
+
+  /** Returns the owner of each task, and the total lag of the warm-ups. */
+  #progress(): { readonly owners: string; readonly lag: number } {
+    const { cluster } = this;
+    const lags = cluster.processes
+      .flatMap(({ threads }) => threads)
+      .flatMap(({ process, owned }) =>
+        statefulTasks(owned.warmup).map((task) => cluster.lagOn(process, task)),
+      );
+    return {
+      owners: this.#tasks.map((task) => cluster.ownerOf(task)?.memberId).join(),
+      lag: lags.reduce((sum, lag) => sum + lag, 0),
+    };
   }
 
   #isPaused(task: number): boolean {

@@ -9,6 +9,7 @@ import {
   plainScenario,
   writeRateOf,
 } from './busy-drain.ts';
+import { RESTORED_PER_SECOND } from './stream-thread.ts';
 
 const FILE = new URL('../../../../test/model/drains.txt', import.meta.url);
 
@@ -82,7 +83,28 @@ export function writeTable(rows: readonly Row[]): void {
   writeFileSync(FILE, `${[...readLines().filter(isComment), ...lines].join('\n')}\n`);
 }
 
-export function drainOf({ inputs }: Row): Drain {
+/** Reads the cells from `instances` to `complication`. */
+export function parseInputs(text: string): Pick<Row, 'inputs'> {
+  const cells = [`"${text}"`, ...text.split(' ')];
+  const entries = INPUTS.map((column, index) => [column, cells[index]]);
+  return { inputs: Object.fromEntries(entries) };
+}
+
+/** Returns the cells from `instances` to `complication`. */
+export function formatInputs({ inputs }: Pick<Row, 'inputs'>): string {
+  return INPUTS.slice(1)
+    .map((column) => inputs[column])
+    .join(' ');
+}
+
+/** Returns what two of the row's tasks write, as a share of the restoration rate. */
+export function writesOfTwoTasks(row: Pick<Row, 'inputs'>): number {
+  const rates = drainOf(row).scenario.changelogs.map(({ recordsPerSecond }) => recordsPerSecond);
+  return (2 * Math.max(...rates)) / RESTORED_PER_SECOND;
+}
+
+/** @param seed Decides the pace of each thread. */
+export function drainOf({ inputs }: Pick<Row, 'inputs'>, seed = 1): Drain {
   const reject = (column: keyof Row['inputs'], expected: string): never => {
     throw new Error(`Row ${inputs.name} has ${column} ${inputs[column]}. Expected ${expected}.`);
   };
@@ -99,6 +121,7 @@ export function drainOf({ inputs }: Row): Drain {
   return {
     scenario: {
       ...plainScenario(1),
+      seed,
       family: 'drains',
       isStatic: false,
       hasSlowRuns: false,

@@ -26,6 +26,10 @@ type Watch = {
   detouredOn?: Process;
   /** The end of the last wait in which a missing standby of the task has been counted. */
   deferredUntilMs?: number;
+  /** The last second copy on one process that has been counted. */
+  secondCopy?: OpenTask;
+  /** Whether the present time without an owner has been counted. */
+  isUnownedCounted?: boolean;
   /** When the task was last running. */
   ranAtMs: number;
   /** The number of its standbys in the target. */
@@ -65,6 +69,10 @@ export class PlacementChecker {
   #waitEndMs = 0;
   /** The epoch from which they must wait. */
   #waitEpoch = Number.POSITIVE_INFINITY;
+  /** When each process last replaced a thread within one tick. */
+  readonly #replacedAtMs = new Map<string | undefined, number>();
+  /** Whether only processes that had just replaced a thread are awaited. */
+  #awaitsReplacer = false;
   readonly #returnedAtMs = new Map<string | undefined, number>();
   #targets: Group['targets'] | undefined;
   #processes: readonly Process[] = [];
@@ -201,9 +209,18 @@ export class PlacementChecker {
       });
       return !hasReturned && nowMs - thread.arrivedAtMs < sessionTimeoutMs;
     });
-    const mustWait = gone.some(
-      (id) => nowMs - (this.#returnedAtMs.get(processIdOf(id)) ?? -Infinity) > sessionTimeoutMs,
-    );
+    const isRecent = (atMs = -Infinity) => nowMs - atMs <= sessionTimeoutMs;
+    const awaited = gone.map(processIdOf).filter((id) => !isRecent(this.#returnedAtMs.get(id)));
+    const mustWait = awaited.length > 0;
+    if (mustWait) {
+      const isOnlyWait = this.#awaitsReplacer || this.#waitEpoch === Number.POSITIVE_INFINITY;
+      this.#awaitsReplacer =
+        isOnlyWait && awaited.every((id) => isRecent(this.#replacedAtMs.get(id)));
+    }
+    for (const memberId of after) {
+      if (!before.has(memberId) && awaited.includes(processIdOf(memberId)))
+        this.#replacedAtMs.set(processIdOf(memberId), nowMs);
+    }
     if (gone.length > 0) this.#waitEndMs = nowMs + sessionTimeoutMs;
     else if (isEnded) this.#waitEndMs = Math.min(this.#waitEndMs, nowMs);
     // The order of the events within a tick is unknown.
@@ -216,8 +233,11 @@ export class PlacementChecker {
   #checkStandbys(task: number, watch: Watch, held: readonly Copy[]): void {
     const { group, processes, nowMs } = this.#cluster;
     for (const { process, open } of held) {
-      if (open.role !== 'active' && (open.newInEpoch ?? 0) >= this.#waitEpoch)
+      if (open.role === 'active' || (open.newInEpoch ?? 0) < this.#waitEpoch) continue;
+      if (!this.#awaitsReplacer)
         fail(task, `gets a new replica on ${process.processId} although a process is awaited`);
+      this.promises.excuse('replacedThreadReturns');
+      this.#waitEpoch = Number.POSITIVE_INFINITY;
     }
     const isMissing = processes.some(
       (process) =>
@@ -239,16 +259,35 @@ export class PlacementChecker {
     this.#lossAtMs = this.#cluster.nowMs;
   }
 
+  /**
+   * During a backlog, a thread applies an assignment in its next poll, or in the one after that if it
+   * has yet to apply an earlier one.
+   */
+  get #handoverMs(): number {
+    return HANDOVER_MS + 2 * (this.#cluster.scenario.pollIntervalMaxMs ?? 0);
+  }
+
   /** A task has an owner, apart from a handover, and at most one copy on each process. */
   #checkOwnership(task: number, watch: Watch, held: readonly Copy[]): Copy | undefined {
     const owners = held.filter(({ open }) => open.role === 'active');
-    if (held.some(({ process }, i) => held.findIndex((copy) => copy.process === process) !== i))
-      fail(task, 'has two copies on one process');
-    // During a backlog, the receiver opens the task in its next poll, or in the one after that if
-    // it has yet to apply an earlier assignment.
-    const handoverMs = HANDOVER_MS + 2 * (this.#cluster.scenario.pollIntervalMaxMs ?? 0);
-    if (this.#persists(watch, 'unowned', owners.length === 0, handoverMs))
-      fail(task, 'stays without an owner');
+    const { backlogGaps } = this.promises;
+    const second = held.find(
+      ({ process }, i) => held.findIndex((copy) => copy.process === process) !== i,
+    );
+    if (second !== undefined) {
+      const gap =
+        backlogGaps.explainSecondCopy(task, second.process) ??
+        fail(task, 'has two copies on one process');
+      if (watch.secondCopy !== second.open) this.promises.excuse(gap);
+      watch.secondCopy = second.open;
+    }
+    const isUnowned = this.#persists(watch, 'unowned', owners.length === 0, this.#handoverMs);
+    if (isUnowned) {
+      const gap =
+        backlogGaps.explainUnowned(task, HANDOVER_MS) ?? fail(task, 'stays without an owner');
+      if (!watch.isUnownedCounted) this.promises.excuse(gap);
+    }
+    watch.isUnownedCounted = isUnowned;
     return owners[0];
   }
 
@@ -281,11 +320,11 @@ export class PlacementChecker {
       if (lag <= STALE_LAG) current++;
       if (lag <= 200 && nowMs - open.opensAtMs > HANDOVER_MS) established++;
     }
-    const releasedAtMs = cluster.releasedAtMs.get(task) ?? -HANDOVER_MS;
+    const releasedAtMs = cluster.releasedAtMs.get(task) ?? -Infinity;
     // The replacement may be compared with the kept copy, whose report can be a minute old.
     const gainMax = STALE_LAG + 60 * (scenario.changelogs[task]?.recordsPerSecond ?? 0);
     const isReleased =
-      releasedAtMs + HANDOVER_MS > nowMs &&
+      releasedAtMs + this.#handoverMs > nowMs &&
       held.some(({ process }) => this.promises.isStuck(process, task, releasedAtMs, gainMax));
     if (isReleased && current < watch.protection) this.promises.excuse('warmupTimeout');
     // An empty or emptied changelog hides the end offsets, and with them the restoration that pauses a replacement.
@@ -300,7 +339,16 @@ export class PlacementChecker {
       excuse(this.standbyExcuses, exception);
     const previous = exception !== undefined || isReleased || isUnseen ? 0 : watch.protection;
     watch.protection = Math.min(1 + watch.targeted, Math.max(previous, established));
-    if (this.#persists(watch, 'unprotected', current < watch.protection))
+    if (!this.#persists(watch, 'unprotected', current < watch.protection)) return;
+    const sinceMs = watch.sinceMs.get('unprotected') ?? nowMs;
+    for (const process of watch.hosts.keys()) {
+      const gap = this.promises.backlogGaps.explainLostCopy(task, process, sinceMs - 1000);
+      if (gap === undefined) continue;
+      this.promises.excuse(gap);
+      watch.protection--;
+      watch.hosts.delete(process);
+    }
+    if (current < watch.protection)
       fail(task, `lost a caught-up standby (${current} of ${watch.protection} copies are left)`);
   }
 
@@ -310,8 +358,9 @@ export class PlacementChecker {
     if (this.#lossAtMs > nowMs - HANDOVER_MS) return 'memberDown';
     if ((this.promises.misjudgedAtMs.get(task) ?? -HANDOVER_MS) + HANDOVER_MS > nowMs)
       return 'standalone';
+    if (this.promises.hasFallenBehind(task, ranAtMs)) return 'grantedTaskFellBehind';
     // After a timeout, the active copy is not current until the task runs again.
-    const hasTimedOut = (timedOutAtMs.get(task) ?? -HANDOVER_MS) + HANDOVER_MS > ranAtMs;
+    const hasTimedOut = (timedOutAtMs.get(task) ?? -Infinity) + this.#handoverMs > ranAtMs;
     return hasTimedOut ? 'warmupTimeout' : undefined;
   }
 
@@ -321,7 +370,7 @@ export class PlacementChecker {
     const isAvoidable =
       owner !== undefined &&
       // A restoration that followed a timeout is never interrupted.
-      (cluster.timedOutAtMs.get(task) ?? -HANDOVER_MS) + HANDOVER_MS <= watch.ranAtMs &&
+      (cluster.timedOutAtMs.get(task) ?? -Infinity) + this.#handoverMs <= watch.ranAtMs &&
       cluster.lagOn(owner.process, task) > STALE_LAG &&
       cluster.processes.some(
         (process) => !this.#draining.has(process.processId) && cluster.lagOn(process, task) <= 1000,

@@ -1,5 +1,6 @@
 import { taskKey } from '../../../machines/model/task-list.ts';
 import { type ExceptionId, type Excuses, excuse } from '../../support/exceptions.ts';
+import { BacklogGaps } from './backlog-gaps.ts';
 import type { Cluster, Revocation } from './cluster.ts';
 import { WARMUP_WAIT_MAX_MS } from './cluster.ts';
 import {
@@ -26,6 +27,7 @@ const LAG_SAMPLE_MS = 5000;
 type Move = Revocation & {
   /** Whether the receiver's last report gave no current end offset for the task. */
   readonly lacksCurrentEnd: boolean;
+  readonly wasCaughtUpAtGrant: boolean;
   stoppedAtMs?: number;
   openedBy?: StreamThread;
 };
@@ -50,6 +52,9 @@ export class PromiseChecker {
   readonly excuses: Excuses = {};
   /** When each task last went to a copy that a standalone coordinator took for caught up. */
   readonly misjudgedAtMs = new Map<number, number>();
+  /** When each task last went to a copy that had fallen behind since its grant. */
+  readonly #fellBehindAtMs = new Map<number, number>();
+  readonly backlogGaps: BacklogGaps;
   readonly #cluster: Cluster;
   /** The true lags of each process, by sample and task. */
   readonly #lags: ReadonlyMap<Process, readonly number[]>[] = [];
@@ -60,6 +65,7 @@ export class PromiseChecker {
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    this.backlogGaps = new BacklogGaps(cluster);
     if (cluster.scenario.takeoverTimeoutMs !== undefined)
       this.#takeovers = new TakeoverChecker(cluster, this);
   }
@@ -67,6 +73,7 @@ export class PromiseChecker {
   /** @throws If a promise is broken. */
   check(): void {
     this.#sampleLags();
+    this.backlogGaps.notePlan();
     this.#checkMembers();
     this.#takeovers?.check();
     this.#checkOwners();
@@ -80,11 +87,24 @@ export class PromiseChecker {
 
   /** Whether a replica was stalled, or was outpaced by its changelog, in the wait that ended then. */
   isStuck(process: Process, task: number, endMs: number, gainMax = STALE_LAG): boolean {
-    const [first = 0, last = 0] = [endMs - WARMUP_WAIT_MAX_MS, endMs].map(
-      (atMs) => this.#lags[Math.floor(atMs / LAG_SAMPLE_MS)]?.get(process)?.[task],
-    );
+    const [first, last] = this.#lagsInWait(process, task, endMs);
     const isOutpaced = last > STALE_LAG && first - last <= gainMax;
     return isOutpaced || process.stalledUntilMs > endMs - WARMUP_WAIT_MAX_MS;
+  }
+
+  /** Whether a task that last ran at this time is moving to a copy that has fallen behind since its grant. */
+  hasFallenBehind(task: number, ranAtMs: number): boolean {
+    const { wasCaughtUpAtGrant, to, stoppedAtMs } = this.#moves.get(task) ?? {};
+    if (wasCaughtUpAtGrant && to !== undefined && stoppedAtMs !== undefined)
+      return to.tasks.has(task) && this.#cluster.lagOn(to.process, task) > STALE_LAG;
+    return (this.#fellBehindAtMs.get(task) ?? -1) >= ranAtMs;
+  }
+
+  /** Returns the true lags at the start and at the end of a wait that has timed out. */
+  #lagsInWait(process: Process, task: number, endMs: number): readonly [number, number] {
+    const lagAt = (atMs: number) =>
+      this.#lags[Math.floor(atMs / LAG_SAMPLE_MS)]?.get(process)?.[task] ?? 0;
+    return [lagAt(endMs - WARMUP_WAIT_MAX_MS), lagAt(endMs)];
   }
 
   #sampleLags(): void {
@@ -166,7 +186,8 @@ export class PromiseChecker {
       // The move was planned while the receiver reported nothing new.
       (to?.process.stalledUntilMs ?? 0) > epochAtMs - REPORT_DELAY_MS ||
       Math.abs(end - Number(to?.reportedEndOf(partition) ?? 0)) > ACCEPTABLE_LAG;
-    this.#moves.set(partition, { ...revocation, lacksCurrentEnd });
+    const wasCaughtUpAtGrant = this.backlogGaps.wasCaughtUpAtGrant(to, partition);
+    this.#moves.set(partition, { ...revocation, lacksCurrentEnd, wasCaughtUpAtGrant });
   }
 
   /** Promises 3 to 5: a revoked task continues on a caught-up copy, and barely pauses. */
@@ -207,6 +228,7 @@ export class PromiseChecker {
       }
       if (exception !== null) {
         this.excuse(exception);
+        if (exception === 'grantedTaskFellBehind') this.#fellBehindAtMs.set(task, nowMs);
         if (exception === 'standalone') this.misjudgedAtMs.set(task, nowMs);
         this.#moves.delete(task);
         return;
@@ -241,18 +263,23 @@ export class PromiseChecker {
           process.startedAtMs >= epochAtMs,
       );
     if (!isDrain && (isStalled || hasNoDetour)) return 'warmupTimeout';
+    const [first, last] = this.#lagsInWait(process, partition, epochAtMs);
+    const isCrowded = this.backlogGaps.isCrowded(to ?? owner);
+    if (!isDrain && isCrowded && first - last <= ACCEPTABLE_LAG) return 'crowdedReplica';
     return this.#cluster.scenario.isGateway || from.process === to?.process
       ? undefined
       : 'standalone';
   }
 
   #explainLag(
-    { from, to, epochAtMs, lacksCurrentEnd }: Move,
+    { partition, from, to, epochAtMs, lacksCurrentEnd, wasCaughtUpAtGrant }: Move,
     owner: StreamThread,
   ): ExceptionId | undefined {
     const hasFailed = (to?.faultyAtMs ?? 0) > epochAtMs - MISSED_HEARTBEAT_MS;
     // The move ended with the failure, and what follows is a takeover.
     if (hasFailed && owner !== to) return 'receiverFailed';
+    const hasStayedOpen = (owner.tasks.get(partition)?.opensAtMs ?? Infinity) <= epochAtMs;
+    if (wasCaughtUpAtGrant && owner === to && hasStayedOpen) return 'grantedTaskFellBehind';
     const isMisled = lacksCurrentEnd && owner === to && from.process !== owner.process;
     return isMisled && !this.#cluster.scenario.isGateway ? 'standalone' : undefined;
   }

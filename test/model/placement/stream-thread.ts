@@ -206,6 +206,15 @@ export class StreamThread {
     return this.#reconciling === undefined;
   }
 
+  /** When the thread last applied an assignment. */
+  get appliedAtMs(): number {
+    return this.#recycled.atMs;
+  }
+
+  reportedOffsetOf(task: number): bigint | undefined {
+    return this.#sent.offsets?.get(task);
+  }
+
   reportedEndOf(task: number): bigint | undefined {
     return this.#sent.ends?.get(task);
   }

@@ -1,0 +1,112 @@
+/**
+ * Recognizes the documented gaps that slow polls and high write rates cause. Each method returns an exception only if the
+ * run has shown its cause, so that any other violation still fails.
+ */
+
+import { hasTask } from '../../../machines/model/task-list.ts';
+import { ROLES, type Role } from '../../../machines/model/tasks.ts';
+import { frozenAssignment } from '../../../machines/warmup/intermediate.ts';
+import type { ExceptionId } from '../../support/exceptions.ts';
+import type { Cluster } from './cluster.ts';
+import { type Process, STALE_LAG, type StreamThread, statefulTasks } from './stream-thread.ts';
+
+export class BacklogGaps {
+  readonly #cluster: Cluster;
+  /** The longest time for the records of one poll, or 0 without a backlog. */
+  readonly #pollMs: number;
+  #plannedAtMs: number | undefined;
+  /** The true lags of each process when the current plan was made, by task. */
+  #plannedLags: ReadonlyMap<Process, readonly number[]> = new Map();
+  /** By task, the thread whose standby a plan has dropped while its report showed less than half of it. */
+  readonly #underreported = new Map<number, StreamThread>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#pollMs = cluster.scenario.pollIntervalMaxMs ?? 0;
+  }
+
+  /** Must be called after every tick. */
+  notePlan(): void {
+    const cluster = this.#cluster;
+    const { frozenAtMs } = cluster.coordinator.entry.transient.intermediate ?? {};
+    if (this.#pollMs === 0 || frozenAtMs === this.#plannedAtMs) return;
+    this.#plannedAtMs = frozenAtMs;
+    const lagsOf = (process: Process) =>
+      cluster.scenario.changelogs.map((_, task) => cluster.lagOn(process, task));
+    this.#plannedLags = new Map(cluster.processes.map((process) => [process, lagsOf(process)]));
+    for (const thread of this.#threads) {
+      const { standby = [] } = cluster.group?.members.get(thread.memberId)?.assigned ?? {};
+      for (const task of statefulTasks(standby)) {
+        const end = cluster.changelogs.lagOf(task, undefined);
+        if (!this.#isPlanned(thread, task) && 2 * Number(thread.reportedOffsetOf(task) ?? 0) < end)
+          this.#underreported.set(task, thread);
+      }
+    }
+  }
+
+  /** Whether a receiver's copy was caught up when the current plan granted it the task. */
+  wasCaughtUpAtGrant(receiver: StreamThread | undefined, task: number): boolean {
+    const lag = receiver && this.#plannedLags.get(receiver.process)?.[task];
+    return lag !== undefined && lag <= STALE_LAG;
+  }
+
+  /**
+   * Explains a task without an owner by an earlier assignment that its next owner has recently applied.
+   * If that was a revocation, the thread has the records of two polls.
+   */
+  explainUnowned(task: number, slackMs: number): ExceptionId | undefined {
+    const { group, nowMs } = this.#cluster;
+    const isBusy = (thread: StreamThread) => {
+      const { active = [] } = group?.members.get(thread.memberId)?.assigned ?? {};
+      const isNext = hasTask(active, '0', task) || this.#isPlanned(thread, task, ['active']);
+      return isNext && thread.appliedAtMs > nowMs - 2 * this.#pollMs - slackMs;
+    };
+    return this.#pollMs > 0 && this.#threads.some(isBusy) ? 'busyReceiver' : undefined;
+  }
+
+  /** Explains a second copy on a process by a replica that is no longer assigned to its thread. */
+  explainSecondCopy(task: number, process: Process): ExceptionId | undefined {
+    const isOutdated = ({ tasks, memberId, isReconciled }: StreamThread) => {
+      const { assigned } = this.#cluster.group?.members.get(memberId) ?? {};
+      const isReplica = tasks.has(task) && tasks.get(task)?.role !== 'active';
+      const isAssigned = ROLES.some((role) => hasTask(assigned?.[role] ?? [], '0', task));
+      return isReplica && !isAssigned && !isReconciled;
+    };
+    return this.#pollMs > 0 && process.threads.some(isOutdated) ? 'outdatedReplica' : undefined;
+  }
+
+  /**
+   * Explains the lack of a caught-up copy on a process that had one.
+   *
+   * @param sinceMs When the copy was first missed.
+   */
+  explainLostCopy(task: number, process: Process, sinceMs: number): ExceptionId | undefined {
+    const { threads } = process;
+    const host = threads.find(({ tasks }) => (tasks.get(task)?.opensAtMs ?? Infinity) < sinceMs);
+    if (host !== undefined) {
+      const isBehind = this.#cluster.lagOn(process, task) > STALE_LAG;
+      return isBehind && this.isCrowded(host) ? 'crowdedReplica' : undefined;
+    }
+    if (this.#pollMs === 0) return undefined;
+    if (this.#underreported.get(task)?.process === process && this.#underreported.delete(task))
+      return 'unreportedStandby';
+    return threads.some((thread) => this.#isPlanned(thread, task)) ? 'reopenedStandby' : undefined;
+  }
+
+  /** Whether a thread restores more than the two tasks that its limit on warm-ups would allow. */
+  isCrowded({ tasks, process }: StreamThread): boolean {
+    const lagging = [...tasks.keys()].filter((task) => this.#cluster.lagOn(process, task) > 0);
+    return this.#cluster.scenario.usesWholeRate === true && lagging.length > 2;
+  }
+
+  get #threads(): readonly StreamThread[] {
+    return this.#cluster.processes.flatMap(({ threads }) => threads);
+  }
+
+  #isPlanned({ memberId }: StreamThread, task: number, roles: readonly Role[] = ROLES): boolean {
+    const { group, transient } = this.#cluster.coordinator.entry;
+    const frozen = group && frozenAssignment({ group, transient });
+    const planned = frozen?.refinement.slices.get(memberId) ?? group?.targets.get(memberId);
+    return roles.some((role) => hasTask(planned?.[role] ?? [], '0', task));
+  }
+}
