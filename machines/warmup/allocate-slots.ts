@@ -13,7 +13,8 @@
  *
  * A warm-up whose task has been granted keeps its slot, but no longer counts toward its thread's limit.
  * Its handover waits for the polls of two threads, which are far apart during a backlog, and for good
- * if the holder hangs. The thread restores its next tasks meanwhile.
+ * if the holder hangs. The thread restores its next tasks meanwhile. If the granted task falls behind
+ * and is staged again, the thread gives up its surplus, or none of its warm-ups might catch up.
  */
 
 import { type MovementIndex, NONE } from '../model/movement-index.ts';
@@ -46,7 +47,6 @@ export function allocateSlots(
   let claimed = 0;
   const claimedOn = new Int32Array(index.members.length);
   const mayClaim = (movement: number): boolean =>
-    plans[movement]?.claim !== 'new' ||
     (claimedOn[index.targetOwners[movement] ?? NONE] ?? 0) < warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
     const slots = mayUseDrainSlots(rank) ? drainWarmupsMax : warmupsMax;
@@ -179,7 +179,7 @@ function rankClaims(
 type Candidates = {
   readonly ranks: Uint8Array;
   readonly rank: number;
-  /** False for a new warm-up whose target owner has claimed all the slots that a member may have. */
+  /** False if the target owner has claimed all the slots that a member may have. */
   readonly mayClaim: (movement: number) => boolean;
 };
 

@@ -76,7 +76,7 @@ describe('the warm-up slots of a drain', () => {
     ]);
   });
 
-  it('revoke no warm-up of a thread that has more, as after an upgrade', () => {
+  it('revoke the surplus of a thread that has more, as after an upgrade', () => {
     const fixture = scalingOut(20, ['B1']);
     const { coordinator } = fixture;
     const defaults = coordinator.settings;
@@ -85,7 +85,7 @@ describe('the warm-up slots of a drain', () => {
     expect(warmupCount(fixture)).to.equal(5);
     coordinator.settings = defaults;
     coordinator.failOver();
-    expect(warmupCount(fixture)).to.equal(5);
+    expect(warmupCount(fixture)).to.equal(2);
   });
 
   it('go to the other tasks of a holder that hangs, two at a time', () => {
@@ -119,7 +119,7 @@ describe('the warm-up slots of a drain', () => {
     });
   }
 
-  it('count a task that is staged again toward its thread, and revoke none of its warm-ups', () => {
+  it('count a task that is staged again toward its thread, and revoke the surplus, which could never catch up', () => {
     const warmupsWith = (firstReports: string) =>
       refineToText(
         {
@@ -134,7 +134,7 @@ describe('the warm-up slots of a drain', () => {
       ).slices['B'];
     expect(warmupsWith('0_0:900/900,0_1:900/900')).to.equal('0:[0-1]|[]|0:[2-3]');
     expect(warmupsWith('0_0:900/900,0_1:900/1900')).to.equal('0:[0]|[]|0:[1-2]');
-    expect(warmupsWith('0_0:900/1900,0_1:900/1900')).to.equal('[]|[]|0:[0-2]');
+    expect(warmupsWith('0_0:900/1900,0_1:900/1900')).to.equal('[]|[]|0:[0-1]');
   });
 
   it('follow a number that is set and deleted during the drain', () => {
@@ -165,10 +165,11 @@ describe('the warm-up slots of a drain', () => {
       {
         A: { isDraining: true },
         B: { has: '0:[0-3]' },
-        C: { has: '[]|[]|0:[0-2]', target: '0:[0-3]', reports: '0_0:5/900,0_1:5/900,0_2:5/900' },
+        C: { has: '[]|[]|0:[0-1]', target: '0:[0-1]', reports: '0_0:5/900,0_1:5/900' },
+        D: { has: '[]|[]|0:[2]', target: '0:[2-3]', reports: '0_2:5/900' },
       },
       { drainWarmupsMax: 20 },
     );
-    expect(slices['C']).to.equal('[]|[]|0:[0-2]');
+    expect(slices).to.include({ C: '[]|[]|0:[0-1]', D: '[]|[]|0:[2]' });
   });
 });
