@@ -36,6 +36,7 @@ import {
   handoverIntervalOf,
   isRestoring,
   taskOffsetIntervalOf,
+  usesProgress,
 } from '../warmup/pace.ts';
 import { endpointMap } from './endpoints.ts';
 import { remainingIntervalMs } from './initial-delay.ts';
@@ -211,6 +212,7 @@ function mediumIntervalMs(
   const isNeeded =
     (group.offTarget.size > 0 && (hasEndpoint || drainsInRounds(builder))) ||
     (isWithin(2 * MEDIUM_HEARTBEAT_INTERVAL_MS, tasksChangedAtMs, context.nowMs) &&
+      usesProgress(context) &&
       latestTasksOf(member).length > 0);
   const isAllowed =
     (hasEndpoint

@@ -11,7 +11,7 @@ import type { TimelinePart } from './types.ts';
 
 /** A task can move again before it runs, so one pause can have several moves. */
 const MOVES_MAX = 5;
-/** A shorter figure is a lower bound, because a restoration that ends before the next heartbeat is not seen. */
+/** A shorter figure is a lower bound, because a restoration that ends before the first report is not seen. */
 const ESTIMATE_MS_MIN = 1_000;
 const NOT_READY = 'The group was NotReady, usually because of a missing or misconfigured topic';
 const RESTORATION = 'The state had to be restored';
