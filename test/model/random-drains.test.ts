@@ -55,6 +55,7 @@ describe('random drains in the placement model', () => {
 
   for (const [id, row, seed] of [
     ['grantedTaskFellBehind', '2 1 1 2 12000 equal memory 0 20 80 overlap', 914_127],
+    ['receiverBeganToDrain', '4 2 3 2 33000 unequal memory 1 30 20 overlap', 1_867_311_151],
     ['busyReceiver', '2 1 3 4 20000 unequal memory 1 20 5 failure', 767_996],
     ['outdatedReplica', '4 0 2 2 40000 equal disk 1 30 5 failure', 161_166],
     ['reopenedStandby', '4 0 3 1 20000 equal disk 1 20 20 overlap', 577_353],

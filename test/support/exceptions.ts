@@ -71,6 +71,7 @@ export const EXCEPTIONS = {
   clientWithoutOffsets: ofPromise(4, 'clients before 4.4'),
   receiverFailed: ofPromise(4, 'a receiver that fails after its last heartbeat'),
   grantedTaskFellBehind: ofPromise(4, 'a granted task can fall behind again'),
+  receiverBeganToDrain: gapWithoutAction(4, 'the receiver begins to drain too'),
   statelessNewcomer: ofPromise(4, 'a stateless task whose receiver has just joined'),
   interruptedPromotion: knownGap(4, 'whose promotion is interrupted'),
   grownStore: knownGap(4, 'stores that have grown since they were measured'),

@@ -52,16 +52,17 @@ export class BacklogGaps {
 
   /**
    * Explains a task without an owner by an earlier assignment that its next owner has recently applied.
-   * If that was a revocation, the thread has the records of two polls.
+   * If that was a revocation, the thread has the records of two polls. Three such steps are the most.
    */
-  explainUnowned(task: number, slackMs: number): ExceptionId | undefined {
+  explainUnowned(task: number, sinceMs: number, slackMs: number): ExceptionId | undefined {
     const { group, nowMs } = this.#cluster;
     const isBusy = (thread: StreamThread) => {
       const { active = [] } = group?.members.get(thread.memberId)?.assigned ?? {};
       const isNext = hasTask(active, '0', task) || this.#isPlanned(thread, task, ['active']);
       return isNext && thread.appliedAtMs > nowMs - 2 * this.#pollMs - slackMs;
     };
-    return this.#pollMs > 0 && this.#threads.some(isBusy) ? 'busyReceiver' : undefined;
+    const isBounded = this.#pollMs > 0 && nowMs - sinceMs <= 6 * this.#pollMs + slackMs;
+    return isBounded && this.#threads.some(isBusy) ? 'busyReceiver' : undefined;
   }
 
   /** Explains a second copy on a process by a replica that is no longer assigned to its thread. */
@@ -93,10 +94,11 @@ export class BacklogGaps {
     return threads.some((thread) => this.#isPlanned(thread, task)) ? 'reopenedStandby' : undefined;
   }
 
-  /** Whether a thread restores more than the two tasks that its limit on warm-ups would allow. */
-  isCrowded({ tasks, process }: StreamThread): boolean {
-    const lagging = [...tasks.keys()].filter((task) => this.#cluster.lagOn(process, task) > 0);
-    return this.#cluster.scenario.usesWholeRate === true && lagging.length > 2;
+  /** Whether a thread restores more than two tasks. Only standbys, which have no limit, may cause that. */
+  isCrowded({ tasks, owned, process }: StreamThread): boolean {
+    const lagging = [...tasks].filter(([task]) => this.#cluster.lagOn(process, task) > 0);
+    const hasStandby = lagging.some(([task]) => statefulTasks(owned.standby).includes(task));
+    return this.#cluster.scenario.usesWholeRate === true && lagging.length > 2 && hasStandby;
   }
 
   get #threads(): readonly StreamThread[] {

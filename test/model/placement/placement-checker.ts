@@ -283,8 +283,10 @@ export class PlacementChecker {
     }
     const isUnowned = this.#persists(watch, 'unowned', owners.length === 0, this.#handoverMs);
     if (isUnowned) {
+      const sinceMs = Math.max(watch.sinceMs.get('unowned') ?? 0, this.#lossAtMs);
       const gap =
-        backlogGaps.explainUnowned(task, HANDOVER_MS) ?? fail(task, 'stays without an owner');
+        backlogGaps.explainUnowned(task, sinceMs, HANDOVER_MS) ??
+        fail(task, 'stays without an owner');
       if (!watch.isUnownedCounted) this.promises.excuse(gap);
     }
     watch.isUnownedCounted = isUnowned;
@@ -342,6 +344,7 @@ export class PlacementChecker {
     if (!this.#persists(watch, 'unprotected', current < watch.protection)) return;
     const sinceMs = watch.sinceMs.get('unprotected') ?? nowMs;
     for (const process of watch.hosts.keys()) {
+      if (current >= watch.protection) break;
       const gap = this.promises.backlogGaps.explainLostCopy(task, process, sinceMs - 1000);
       if (gap === undefined) continue;
       this.promises.excuse(gap);

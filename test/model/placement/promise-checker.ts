@@ -279,7 +279,11 @@ export class PromiseChecker {
     // The move ended with the failure, and what follows is a takeover.
     if (hasFailed && owner !== to) return 'receiverFailed';
     const hasStayedOpen = (owner.tasks.get(partition)?.opensAtMs ?? Infinity) <= epochAtMs;
-    if (wasCaughtUpAtGrant && owner === to && hasStayedOpen) return 'grantedTaskFellBehind';
+    const isShared = owner.tasks.size > 1;
+    if (wasCaughtUpAtGrant && owner === to && hasStayedOpen && isShared)
+      return 'grantedTaskFellBehind';
+    const drainsToo = to !== undefined && this.#cluster.drainState(to.process) !== 'notDraining';
+    if (wasCaughtUpAtGrant && owner !== to && drainsToo) return 'receiverBeganToDrain';
     const isMisled = lacksCurrentEnd && owner === to && from.process !== owner.process;
     return isMisled && !this.#cluster.scenario.isGateway ? 'standalone' : undefined;
   }
