@@ -46,7 +46,9 @@ export function allocateSlots(
   let occupied = index.warmupCount;
   let claimed = 0;
   const claimedOn = new Int32Array(index.members.length);
+  // A caught-up warm-up is no surplus, because it would continue as a standby, which has no limit.
   const mayClaim = (movement: number): boolean =>
+    plans[movement]?.warming === 'handover' ||
     (claimedOn[index.targetOwners[movement] ?? NONE] ?? 0) < warmupsMax;
   for (let rank = 1; rank <= RANKS; rank++) {
     const slots = mayUseDrainSlots(rank) ? drainWarmupsMax : warmupsMax;

@@ -13,7 +13,13 @@ import { explainRefinement } from '../explain/explain-refinement.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import { type Refinement, type TaskMove, UNREFINED } from '../model/refinement.ts';
 import { drainWarmupsMaxOf } from '../model/settings.ts';
-import { intersectTasks, isSubset, sameTasksByRole, subtractTasks } from '../model/task-list.ts';
+import {
+  intersectTasks,
+  isSubset,
+  sameTasksByRole,
+  subtractTasks,
+  unionTasks,
+} from '../model/task-list.ts';
 import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../model/tasks.ts';
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -172,7 +178,9 @@ function canStartWarmup(builder: DecisionBuilder, memberId: string): boolean {
   const slots = drainMarks.size > 0 ? drainWarmupsMaxOf(settings) : settings.numWarmupReplicas;
   if (holders.warmup.size >= slots) return false;
   const after = currentRefinement(builder).slices.get(memberId)?.warmup ?? NO_TASKS;
-  return subtractTasks(after, before).length > 0;
+  // A granted task that has fallen behind is no reason. Its grant would be withdrawn and repeated for good.
+  const running = unionTasks(before, builder.member(memberId).assigned.warmup);
+  return subtractTasks(after, running).length > 0;
 }
 
 /** Returns the current epoch's intermediate assignment, if it has been derived. */

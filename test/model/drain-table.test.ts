@@ -55,16 +55,6 @@ const MUTANTS = [
     figure: 'drain',
   },
   {
-    fault: 'a thread keeps its surplus of warm-ups when a granted task is staged again',
-    edit: [
-      'warmup/allocate-slots',
-      'const mayClaim = (movement) =>',
-      "const mayClaim = (movement) => plans[movement].claim !== 'new' ||",
-    ],
-    name: 'withdrawn-grant',
-    figure: 'drain',
-  },
-  {
     fault: 'a drain may fill all its slots on one thread',
     edit: [
       'warmup/refine',

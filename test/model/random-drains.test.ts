@@ -19,6 +19,36 @@ const EXCUSE_BUDGET = {
   warmupTimeout: 8,
 };
 
+/** Each mutant replaces one expression under `machines/`, and names a drain that then never ends. */
+const STALLING_MUTANTS = [
+  {
+    fault: 'a slow receiver restarts its deadline',
+    edit: [
+      'warmup/plan-movement',
+      'wait: continued,',
+      'wait: continued && withApproach(continued),',
+    ],
+    row: '4 1 2 2 24000 unequal memory 0 30 80 none',
+    seed: 30,
+  },
+  {
+    fault: 'a granted task that falls behind starts an epoch',
+    edit: ['warmup/intermediate', 'subtractTasks(after, running)', 'subtractTasks(after, before)'],
+    row: '3 0 1 3 25000 equal memory 0 8 110 overlap',
+    seed: 1_867_311_058,
+  },
+  {
+    fault: 'a thread keeps its surplus of warm-ups when a granted task is staged again',
+    edit: [
+      'warmup/allocate-slots',
+      "plans[movement]?.warming === 'handover'",
+      "plans[movement].claim !== 'new'",
+    ],
+    row: '2 1 2 3 18000 equal memory 0 20 102 overlap',
+    seed: 79,
+  },
+] as const;
+
 describe('random drains in the placement model', () => {
   const list = seeds(IS_EXTENDED ? 10 * SAMPLE : SAMPLE);
 
@@ -43,15 +73,18 @@ describe('random drains in the placement model', () => {
     expect(runRandomDrain(66, row).drainSeconds).to.equal(Number.POSITIVE_INFINITY);
   });
 
-  it('name the row and the seed of a drain that stalls if a slow receiver restarts its deadline', async () => {
-    const mutated = await importMutant<{ runRandomDrain: typeof runRandomDrain }>(
-      './placement/random-drain.js',
-      ['warmup/plan-movement', 'wait: continued,', 'wait: continued && withApproach(continued),'],
-    );
-    expect(() => mutated.runRandomDrain(30)).to.throw(
-      'The row "4 1 2 2 24000 unequal memory 0 30 80 none" fails with TEST_SEED=30. The drain has made no progress for 600 s',
-    );
-  });
+  for (const { fault, edit, row, seed } of STALLING_MUTANTS) {
+    it(`stall, and name the row and the seed, if ${fault}`, async () => {
+      expect(runRandomDrain(seed, parseInputs(row)).drainSeconds).to.be.finite;
+      const mutated = await importMutant<{ runRandomDrain: typeof runRandomDrain }>(
+        './placement/random-drain.js',
+        edit,
+      );
+      expect(() => mutated.runRandomDrain(seed, parseInputs(row))).to.throw(
+        `The row "${row}" fails with TEST_SEED=${seed}. The drain has made no progress for 600 s`,
+      );
+    });
+  }
 
   for (const [id, row, seed] of [
     ['grantedTaskFellBehind', '2 1 1 2 12000 equal memory 0 20 80 overlap', 914_127],

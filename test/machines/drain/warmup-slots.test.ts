@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { countTasks } from '../../../machines/model/task-list.ts';
 import { DrainFixture } from '../../support/machines/drain-fixture.ts';
 import { refineToText } from '../../support/warmup/refiner.ts';
@@ -135,6 +136,17 @@ describe('the warm-up slots of a drain', () => {
     expect(warmupsWith('0_0:900/900,0_1:900/900')).to.equal('0:[0-1]|[]|0:[2-3]');
     expect(warmupsWith('0_0:900/900,0_1:900/1900')).to.equal('0:[0]|[]|0:[1-2]');
     expect(warmupsWith('0_0:900/1900,0_1:900/1900')).to.equal('[]|[]|0:[0-1]');
+  });
+
+  it('keep a surplus warm-up that has caught up, which would have no limit as a standby', () => {
+    const { slices } = refineToText(
+      {
+        A: { has: '0:[0-7]', isDraining: true },
+        B: { has: '[]|[]|0:[0-2]', target: '0:[0-7]', reports: '0_0:5/900,0_1:5/900,0_2:850/900' },
+      },
+      { drainWarmupsMax: 20, rules: resolveBehaviour('kip').placement },
+    );
+    expect(slices['B']).to.equal('[]|[]|0:[0-2]');
   });
 
   it('follow a number that is set and deleted during the drain', () => {

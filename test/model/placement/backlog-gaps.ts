@@ -17,8 +17,8 @@ export class BacklogGaps {
   #plannedAtMs: number | undefined;
   /** The true lags of each process when the current plan was made, by task. */
   #plannedLags: ReadonlyMap<Process, readonly number[]> = new Map();
-  /** By task, the thread whose standby a plan has dropped while its report showed less than half of it. */
-  readonly #underreported = new Map<number, StreamThread>();
+  /** By task, the process whose standby a plan has dropped although its slow thread still had it open, and why. */
+  readonly #dropped = new Map<number, { readonly process: Process; readonly gap: ExceptionId }>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -39,9 +39,13 @@ export class BacklogGaps {
       for (const task of statefulTasks(standby)) {
         const end = cluster.changelogs.lagOf(task, undefined);
         if (!this.#isPlanned(thread, task) && 2 * Number(thread.reportedOffsetOf(task) ?? 0) < end)
-          this.#underreported.set(task, thread);
+          this.noteDropped(task, thread.process, 'unreportedStandby');
       }
     }
+  }
+
+  noteDropped(task: number, process: Process, gap: ExceptionId): void {
+    this.#dropped.set(task, { process, gap });
   }
 
   /** Whether a receiver's copy was caught up when the current plan granted it the task. */
@@ -89,8 +93,8 @@ export class BacklogGaps {
       return isBehind && this.isCrowded(host) ? 'crowdedReplica' : undefined;
     }
     if (this.#pollMs === 0) return undefined;
-    if (this.#underreported.get(task)?.process === process && this.#underreported.delete(task))
-      return 'unreportedStandby';
+    const dropped = this.#dropped.get(task);
+    if (dropped?.process === process && this.#dropped.delete(task)) return dropped.gap;
     return threads.some((thread) => this.#isPlanned(thread, task)) ? 'reopenedStandby' : undefined;
   }
 

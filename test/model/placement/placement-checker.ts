@@ -160,6 +160,7 @@ export class PlacementChecker {
           nowMs - (watch.passedAtMs.get(process) ?? -HANDOVER_MS) <= 1000 &&
           !has(group.members.get(hostId)?.assigned.standby);
         if (!isOvertaken) continue;
+        this.promises.backlogGaps.noteDropped(task, process, 'overtakenStandby');
         if (watch.protection > 1) this.promises.excuse('overtakenStandby');
         watch.protection = Math.max(0, watch.protection - 1);
         watch.hosts.delete(process);
