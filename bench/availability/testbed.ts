@@ -25,6 +25,7 @@ const JAVA_SOURCES = [
   'random/RandomHost.java',
   'random/RandomTopology.java',
   'random/DeferredOperators.java',
+  'random/RowTable.java',
 ];
 const POLL_INTERVAL_MS = 200;
 /** These flags keep the optimizing compiler, for the broker and the JVMs that run long enough to gain from it. */

@@ -8,6 +8,8 @@ import {
   FIRST_OVERLAPPING_SEED,
   generateCase,
 } from '../../bench/availability/random/generate-case.ts';
+import { summarizeBatch } from '../../bench/availability/random/overlapping/summary.ts';
+import { Tally } from '../search/tally.ts';
 import { extendedSuite } from '../support/extended.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { startKafkaCluster } from '../support/kafka/cluster.ts';
@@ -39,9 +41,42 @@ extendedSuite('real applications under overlapping faults of brokers, Headgate a
         voidReason: undefined,
       });
       const ended = observations.filter(({ type }) => type === 'eventEnds');
-      expect(ended).to.have.length(headgateFault.lanes?.flat().length ?? 0);
+      const events = headgateFault.lanes?.flat() ?? [];
+      expect(ended).to.have.length(events.length + events.filter(({ aim }) => aim).length);
     });
   }
+});
+
+extendedSuite('an at-least-once instance that is removed while its writes are held', () => {
+  it('overwrites rows of the next owner, which the summary shows as excused', async function () {
+    requireKafka(this);
+    skipOrFail(this, haproxySkipReason());
+    const hold = { part: 'jvm', action: 'hold', target: 'both', choice: 0 } as const;
+    const lanes = [[{ ...hold, afterMs: 20_000, lengthMs: 25_000 }]];
+    const { slowMs: _, ...withCommand } = generateCase(FIRST_OVERLAPPING_SEED + 2);
+    // The cache holds the writes of up to a commit interval, which the instance flushes during its cut.
+    const spec = {
+      ...withCommand,
+      hasCache: true,
+      timeouts: {},
+      headgateFault: { kind: 'overlapping', lengthsMs: [], lanes },
+    } as const;
+    const runner = await CaseRunner.create(tmpdir(), '4.4.0', { isReplicated: true });
+    try {
+      const results = await runner.run([spec]);
+      const tally = new Tally();
+      summarizeBatch(results, tally);
+      console.log(tally.format().replaceAll(/^/gm, '      '));
+      const { violations, harm } = results[0] ?? expect.fail();
+      expect(violations, `The logs are in ${runner.logDir}`).to.deep.equal([]);
+      expect(harm?.wrongRows).to.be.above(0);
+      expect(tally.format()).to.contain(
+        `at-least-once, with the command for failures: wrong rows with an excuse: ${harm?.wrongRows}`,
+      );
+    } finally {
+      await runner.destroy();
+    }
+  }).timeout(20 * 60_000);
 });
 
 extendedSuite('the cluster of a search', () => {

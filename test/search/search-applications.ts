@@ -7,6 +7,7 @@ import {
   FIRST_OVERLAPPING_SEED,
   generateCase,
 } from '../../bench/availability/random/generate-case.ts';
+import { summarizeBatch } from '../../bench/availability/random/overlapping/summary.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { KAFKA_TOOLS, missingTool } from '../support/prerequisites.ts';
@@ -51,7 +52,7 @@ export async function searchApplications(
       for (const seeds of batchesOf(firstSeed, count, search.faults)) {
         const batch = batchOf(seeds[0]);
         if (batch.broker !== broker) continue;
-        // No check bounds a pause among overlapping faults, so a reader needs the logs to trace one.
+        // Overlapping faults excuse long pauses and wrong rows, so a reader needs the logs to trace them.
         const options = { ...search, isReplicated, keepsAllLogs: isReplicated };
         created ??= CaseRunner.create(tmpdir(), broker, options);
         runner = await created;
@@ -79,7 +80,7 @@ async function runBatch(
 ): Promise<void> {
   const results = await runner.run(seeds.map(generateCase));
   const options = `${release ? ` --release ${release}` : ''}${isSecured ? ' --secured' : ''}`;
-  const [{ spec, observations = [], voidReason } = {}] = results;
+  const [{ spec, voidReason } = {}] = results;
   if (voidReason !== undefined) {
     const flags = `--applications ${seeds.length} --seed ${seeds[0]}`;
     const heading = `The seeds ${seeds.join(', ')} are void. ${voidReason} Their logs are in ${runner.logDir}.`;
@@ -89,11 +90,7 @@ async function runBatch(
     return tally.count('void runs');
   }
   if (spec?.headgateFault.kind === 'overlapping') {
-    for (const event of observations)
-      if (event.type === 'eventBegins') tally.count(`events: ${event.kind}`);
-    const types = results.flatMap((result) => result.observations.map(({ type }) => type));
-    tally.count('output records', types.filter((type) => type === 'output').length);
-    tally.count('safe drains', types.filter((type) => type === 'drained').length);
+    summarizeBatch(results, tally);
     console.log(`The logs are in ${runner.logDir}.`);
   }
   for (const [index, { violations, excused }] of results.entries()) {

@@ -100,6 +100,7 @@ export const EXCEPTIONS = {
     'a commit that has timed out can still arrive after a later one',
   ),
 
+  lateWrite: knownGap([], 'its last writes reach the brokers after those of the next owner'),
   resultLostInCrash: knownGap([], 'an at-least-once instance is killed'),
 
   loadingCoordinator: {

@@ -27,6 +27,7 @@ class RandomHost {
     static final Pattern REVOCATION = Pattern.compile("clientId=(\\S+-StreamThread-\\d+)-consumer.*Revoking previously assigned active tasks (.*)");
     static final Pattern WIPED = Pattern.compile("State store (\\S+) did not find checkpoint offsets while stores are not empty.* state of task (\\S+)");
     static final Pattern SAFE = Pattern.compile("\\[(\\S+)] The drain ended after \\d+ ms. It is safe to stop");
+    static final Pattern INCOMPLETE = Pattern.compile("\\[(\\S+)] The drain is incomplete(?: after (\\d+) ms)?.*");
     static final Pattern TASK = Pattern.compile("\\d+_\\d+");
     /** The instances in which the next record fails. */
     static final Set<String> failing = ConcurrentHashMap.newKeySet();
@@ -34,6 +35,8 @@ class RandomHost {
     static final Map<String, Long> blocking = new ConcurrentHashMap<>();
     /** The milliseconds that each record of a group takes. */
     static final Map<String, Long> slowMs = new ConcurrentHashMap<>();
+    /** The milliseconds that a group's instances take to close a revoked task. */
+    static final Map<String, Long> closeMs = new ConcurrentHashMap<>();
     /** The milliseconds by which the timestamps of a group's input have jumped ahead. */
     static final Map<String, Long> skippedMs = new ConcurrentHashMap<>();
     static Producer<byte[], byte[]> producer;
@@ -61,7 +64,11 @@ class RandomHost {
             case "expire" -> expire(name, partitions);
             case "feed" -> Host.trickles.put(name, feed(name, partitions, command));
             case "skipTime" -> skippedMs.put(name, command.get("ms").asLong());
-            case "slow" -> slowMs.put(name, command.get("ms").asLong());
+            case "slow" -> {
+                slowMs.put(name, command.get("ms").asLong());
+                closeMs.put(name, command.get("closeMs").asLong());
+            }
+            case "rows" -> RowTable.execute(name, partitions, command);
             case "removePlaceholder" -> removeMembers(name);
             case "createRandom" -> create(name, command, config);
             case "replaceThread" -> failing.add(name);
@@ -99,12 +106,20 @@ class RandomHost {
         Matcher wiped = WIPED.matcher(line);
         if (wiped.find()) report(threadEvent("wiped", Thread.currentThread().getName()).put("store", wiped.group(1)).put("task", wiped.group(2)));
         Matcher safe = SAFE.matcher(line);
-        if (safe.find()) for (String name : Host.instances.keySet()) if (name.startsWith(safe.group(1) + "-")) report(event("drained", name));
+        if (safe.find()) for (String name : instancesOf(safe.group(1))) report(event("drained", name));
+        Matcher incomplete = INCOMPLETE.matcher(line);
+        if (incomplete.find())
+            for (String name : instancesOf(incomplete.group(1)))
+                report(event("drainFailed", name).put("lengthMs", Long.parseLong(Objects.requireNonNullElse(incomplete.group(2), "0"))).put("message", incomplete.group()));
         Matcher assignment = ASSIGNMENT.matcher(line);
         if (!assignment.find()) return;
         ObjectNode event = threadEvent("assignment", Thread.currentThread().getName()).put("isReady", assignment.group(3).equals("true"));
         event.set("active", tasks(assignment.group(1)));
         report(event.set("replicas", tasks(assignment.group(2))));
+    }
+
+    static List<String> instancesOf(String group) {
+        return Host.instances.keySet().stream().filter(name -> name.startsWith(group + "-")).toList();
     }
 
     static JsonNode tasks(String text) {
@@ -166,6 +181,7 @@ class RandomHost {
             long offset = next.getAndIncrement();
             long timestamp = command.get("startedAt").asLong() + offset * tickMs + skippedMs.getOrDefault(group, 0L);
             for (JsonNode topic : command.get("topics")) for (int p = 0; p < partitions; p++) send(topic.asText(), p, timestamp, offset);
+            Optional.ofNullable(RowTable.changes.get(group)).ifPresent(changes -> changes.write(timestamp));
         };
         for (int i = 0; i < command.get("backlog").asInt(); i++) tick.run();
         return Host.scheduler.scheduleAtFixedRate(tick, 0, tickMs, TimeUnit.MILLISECONDS);
@@ -228,7 +244,9 @@ class RandomHost {
                 report(taskEvent("blocked"));
                 Utils.sleep(blockMs);
             }
-            Utils.sleep(slowMs.getOrDefault(context().applicationId(), 0L));
+            long lengthMs = slowMs.getOrDefault(context().applicationId(), 0L);
+            if (lengthMs > 0) report(taskEvent("slowRecord").put("lengthMs", lengthMs));
+            Utils.sleep(lengthMs);
             context().forward(record);
         }
 
@@ -236,6 +254,7 @@ class RandomHost {
             if (!isOpen) return;
             isOpen = false;
             var cause = StackWalker.getInstance().walk(frames -> frames.map(frame -> CAUSES.get(frame.getMethodName())).filter(Objects::nonNull).reduce((inner, outer) -> outer));
+            if (cause.isEmpty()) Utils.sleep(closeMs.getOrDefault(context().applicationId(), 0L));
             report(taskEvent("close").put("cause", cause.orElse("revoked")));
         }
     }

@@ -31,6 +31,7 @@ class RandomTopology {
     final Duration grace;
     final boolean hasPunctuator;
     final boolean hasAddedInput;
+    final boolean hasRows;
     final Optional<Set<Integer>> outputPartition;
 
     RandomTopology(String instance, String group, JsonNode command) {
@@ -40,6 +41,7 @@ class RandomTopology {
         grace = Duration.ofMillis(command.get("graceMs").asLong());
         hasPunctuator = command.get("hasPunctuator").asBoolean();
         hasAddedInput = command.path("hasAddedInput").asBoolean();
+        hasRows = command.path("hasRows").asBoolean();
         outputPartition = Optional.of(Set.of(command.get("outputPartition").asInt()));
     }
 
@@ -48,8 +50,11 @@ class RandomTopology {
         List<KStream<String, String>> inputs = new ArrayList<>();
         for (int i = 0; i < subtopologies.size(); i++) inputs.add(builder.stream(group + "-input" + i));
         if (hasAddedInput) inputs.set(0, inputs.get(0).merge(builder.stream(group + "-added")));
+        if (hasRows) RowTable.addTo(builder, group, instance, subtopologies.get(0).get(0).get("inMemory").asBoolean());
         for (int i = 0; i < subtopologies.size(); i++) {
-            KStream<String, String> input = inputs.get(i).processValues(() -> new RandomHost.Probe(instance));
+            // The table joins the first subtopology by its store, so its records bypass the probe and are never slow.
+            String[] stores = hasRows && i == 0 ? new String[] {RowTable.STORE} : new String[0];
+            KStream<String, String> input = inputs.get(i).processValues(() -> new RandomHost.Probe(instance), stores);
             emit(input, "input", null);
             if (hasPunctuator) input.process(Punctuator::new).to("punctuations");
             for (JsonNode store : subtopologies.get(i)) addStore(input, store);

@@ -198,6 +198,8 @@ export type ApplicationCase = {
   readonly keepsSessions?: boolean;
   /** The time that each record takes during the overlapping events. */
   readonly slowMs?: number;
+  /** The time that closing a revoked task takes during those events. */
+  readonly closeMs?: number;
   /** The group must settle after each round. */
   readonly rounds: readonly (readonly Operation[])[];
 };

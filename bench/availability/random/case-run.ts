@@ -24,7 +24,7 @@ import { compareResults } from './deferred-results.ts';
 import { GroupView } from './group-view.ts';
 import { streamsOf } from './judge.ts';
 import { STALL_MS } from './limits.ts';
-import { formatObservation, isActivity, type Observation } from './observation.ts';
+import { formatObservation, isActivity, type Observation, type Revocation } from './observation.ts';
 
 /** One and a half times the default acceptable lag. */
 const LARGE_RECORDS = 15_000;
@@ -69,9 +69,11 @@ export type Environment = {
 export class CaseRun {
   readonly spec: ApplicationCase;
   readonly observations: Observation[] = [];
+  readonly view: GroupView;
+  /** Is called with each revocation of active tasks. */
+  onRevocation: ((revocation: Revocation) => void) | undefined;
   readonly #environment: Environment;
   readonly #outputPartition: number;
-  readonly #view: GroupView;
   #starts = 0;
   #topologyEpoch = 0;
   /** The input begins with a backlog of this many records, so that windows close from the start. */
@@ -93,7 +95,7 @@ export class CaseRun {
     this.spec = spec;
     this.#outputPartition = outputPartition;
     this.#environment = environment;
-    this.#view = new GroupView(spec);
+    this.view = new GroupView(spec);
     this.#backlog = this.#hasDeferredOperators ? GRACE_TICKS : 0;
     this.#startedAt = Date.now() - this.#backlog * TICK_MS;
     const kills = spec.rounds
@@ -111,9 +113,11 @@ export class CaseRun {
   record(observation: Observation): void {
     if (this.#isOver) return;
     this.observations.push(observation);
-    this.#view.apply(observation);
+    this.view.apply(observation);
     if (isActivity(observation) || observation.type === 'membership')
       this.log(formatObservation(observation));
+    if (observation.type === 'revocation' && observation.tasks.length > 0)
+      this.onRevocation?.(observation);
     if (observation.type !== 'output') return;
     const key = `${observation.task} ${observation.stream}`;
     this.#offsets.set(key, Math.max(this.#offsets.get(key) ?? 0, observation.offset));
@@ -175,7 +179,7 @@ export class CaseRun {
     this.#victims.clear();
     await Promise.allSettled([
       host.call('stopTrickle', { name: this.spec.id }),
-      ...this.#view.instances.map(async (name) =>
+      ...this.view.instances.map(async (name) =>
         this.#call('leave', name.slice(this.spec.id.length + 1)),
       ),
     ]);
@@ -268,7 +272,7 @@ export class CaseRun {
       });
     } else if (kind === 'replaceThread' || kind === 'pollTimeout') {
       // A thread fails or blocks at its next record, which must not be in a later round.
-      if (this.#view.tasksOn(`${this.spec.id}-${instance}`).length === 0) return;
+      if (this.view.tasksOn(`${this.spec.id}-${instance}`).length === 0) return;
       await this.#call(kind, instance, { blockMs: BLOCK_MS });
       if (kind === 'pollTimeout')
         this.#continueWith(`the block of ${instance}`, () => sleep(BLOCK_MS));
@@ -285,14 +289,14 @@ export class CaseRun {
     await testbed.host().call('topic', { name: `${id}-added`, partitions });
     this.log('The topology update begins');
     this.#topologyEpoch = 1;
-    const names = this.#view.instances;
+    const names = this.view.instances;
     for (const name of names) {
       const instance = name.slice(id.length + 1);
       if (names.length > 1) await this.drain(instance);
       await this.#stop(instance);
       await sleep(DOWNTIME_MS);
       await this.startInstance(instance);
-      await this.#waitUntil('The update did not join', () => this.#view.findAbsentThreads(name));
+      await this.#waitUntil('The update did not join', () => this.view.findAbsentThreads(name));
     }
     await this.#settle();
     const response = await fetch(`http://${admin}/groups/${id}/state`);
@@ -352,6 +356,7 @@ export class CaseRun {
       graceMs: GRACE_TICKS * TICK_MS,
       outputPartition: this.#outputPartition,
       hasPunctuator: this.spec.hasPunctuator,
+      hasRows: this.spec.headgateFault.kind === 'overlapping',
       hasAddedInput: this.#topologyEpoch > 0,
     });
     await this.#call('start', instance);
@@ -431,8 +436,8 @@ export class CaseRun {
     await this.#waitUntil('The group did not settle', () => {
       const [pending] = this.#pending;
       if (pending !== undefined) return `${pending} has not finished`;
-      const isQuiet = Date.now() - this.#view.activityAt > QUIET_MS;
-      return this.#view.unsettledReason ?? (isQuiet ? undefined : 'tasks keep moving');
+      const isQuiet = Date.now() - this.view.activityAt > QUIET_MS;
+      return this.view.unsettledReason ?? (isQuiet ? undefined : 'tasks keep moving');
     });
     this.record({ type: 'settled', at: Date.now() });
   }
@@ -441,7 +446,7 @@ export class CaseRun {
   async #waitUntil(failure: string, findObstacle: () => string | undefined): Promise<void> {
     // A case may have been idle for long before this wait, while the others of its batch were set up.
     const startedAt = Date.now();
-    const hasStalled = () => Date.now() - Math.max(startedAt, this.#view.activityAt) > STALL_MS;
+    const hasStalled = () => Date.now() - Math.max(startedAt, this.view.activityAt) > STALL_MS;
     await this.#environment.testbed.until(
       () => this.#error !== undefined || findObstacle() === undefined || hasStalled(),
       WAIT_MS_MAX,
@@ -484,7 +489,7 @@ export class CaseRun {
   }
 }
 
-function withDeadline(description: string, command: Promise<void>): Promise<void> {
+export function withDeadline(description: string, command: Promise<void>): Promise<void> {
   const deadline = sleep(COMMAND_MS_MAX, undefined, { ref: false }).then(() => {
     throw new Error(`The command ${description} did not return within ${COMMAND_MS_MAX} ms.`);
   });

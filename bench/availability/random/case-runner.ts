@@ -26,6 +26,7 @@ import type { FaultStep, Observation } from './observation.ts';
 import type { Lane } from './overlapping/events.ts';
 import { Fleet } from './overlapping/fleet.ts';
 import { readRemovals } from './overlapping/live-removals.ts';
+import { RowTable } from './overlapping/row-table.ts';
 import { awaitHealth, runEvents } from './overlapping/run-events.ts';
 import { readSilentRemovals } from './silent-removals.ts';
 import { writeCase } from './stored-case.ts';
@@ -147,12 +148,22 @@ export class CaseRunner {
     const runs = specs.map(
       (spec, index) => new CaseRun(spec, index, { ...environment, hosting: fleet }),
     );
+    const groups = runs.map((run) => ({ run, table: new RowTable(run, this.#testbed, fleet) }));
     const { errors, attempt } = attempts();
     // This process carries all connections, so its own delay is a silence that no event explains.
     const delay = monitorEventLoopDelay();
     try {
       await fleet.launch(runs);
-      await Promise.all(runs.map((run) => attempt(run, () => run.setUp())));
+      await Promise.all(
+        groups.map(({ run, table }) =>
+          attempt(run, async () => {
+            await table.load();
+            await run.setUp();
+            await table.awaitCommit();
+          }),
+        ),
+      );
+      await Promise.all(groups.map(({ table }) => table.startChanges()));
       delay.enable();
       const stage = { cluster, deployment: this.#deploymentOf(runs), fleet, runs };
       const events =
@@ -162,21 +173,23 @@ export class CaseRunner {
       await events.catch(() => {});
       delay.disable();
       const delayMs = Math.round(delay.max / 1e6);
-      const isVoid = delayMs >= SILENCE_MS_MIN;
-      this.#hasFailures ||= isVoid;
+      const voidReason =
+        delayMs >= SILENCE_MS_MIN ? `The proxies stalled for ${delayMs} ms.` : undefined;
       return await Promise.all(
-        runs.map(async (run) => {
+        groups.map(async ({ run, table }) => {
+          await table.stopChanges();
           await attempt(run, async () => {
             await events;
             await run.operate(events, 0, 1);
+            await table.awaitCommit();
+            await table.readTopics();
+            await table.readStores('store');
             await awaitHealth(this.#instances, run.spec.id);
             await fleet.drainOldest(run);
             await run.operate(events, 1);
+            await table.readStores('drainedStore');
           });
-          const result = await this.#finish(run, errors.get(run));
-          return isVoid
-            ? { ...result, voidReason: `The proxies stalled for ${delayMs} ms.` }
-            : result;
+          return this.#finish(run, errors.get(run), voidReason);
         }),
       );
     } finally {
@@ -222,23 +235,23 @@ export class CaseRunner {
       rmSync(this.logDir, { recursive: true, force: true });
   }
 
-  async #finish(run: CaseRun, error: string | undefined): Promise<CaseResult> {
+  async #finish(run: CaseRun, error: string | undefined, voidReason?: string): Promise<CaseResult> {
     const { spec, observations } = run;
     const journalError = await this.#recordRemovals(run).catch(errorMessage);
     const verdict = judge(spec, observations);
-    const violations = [
-      ...verdict.violations,
-      ...[error, journalError].flatMap((text) => text ?? []),
-    ];
+    const failures = [error, journalError].flatMap((text) => text ?? []);
+    const violations = [...verdict.violations, ...failures];
     for (const violation of violations) run.log(violation);
-    this.#hasFailures ||= violations.length > 0;
-    if (violations.length > 0 || this.#keepsAllLogs) {
-      writeCase(join(this.logDir, `${spec.id}.json.gz`), run);
+    const hasFailed = violations.length > 0 || voidReason !== undefined;
+    this.#hasFailures ||= hasFailed;
+    if (hasFailed || this.#keepsAllLogs) {
+      if (voidReason !== undefined) failures.push(`The run is void. ${voidReason}`);
+      writeCase(join(this.logDir, `${spec.id}.json.gz`), { spec, observations, failures });
       const journal = await this.#readJournal(spec.id).catch(errorMessage);
       writeFileSync(this.#testbed.logFile(`${spec.id}-journal`), journal);
     }
     await run.tearDown();
-    return { ...verdict, violations, spec, observations };
+    return { ...verdict, violations, spec, observations, ...(voidReason && { voidReason }) };
   }
 
   /** No client can tell why it was removed, and a survival case may be removed for other reasons. */

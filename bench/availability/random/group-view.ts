@@ -48,6 +48,12 @@ export class GroupView {
     );
   }
 
+  /** Returns the instances that are assigned a standby or a warm-up of a task. */
+  replicasOf(task: string): string[] {
+    const assignments = [...this.#replicas.values()];
+    return assignments.filter(({ replicas }) => replicas.includes(task)).map(({ name }) => name);
+  }
+
   /** Returns why the group has not settled, or undefined if it has. */
   get unsettledReason(): string | undefined {
     if (this.#spec.checks === 'placement') return this.#findMisplacement();

@@ -26,7 +26,7 @@ import {
   type SilentRemoval,
   type ThreadFailure,
 } from './observation.ts';
-import { findOverlappingFaults } from './overlapping/find-faults.ts';
+import { findOverlappingFaults, type Harm } from './overlapping/find-faults.ts';
 import { findUnnoticedRemoval } from './overlapping/live-removals.ts';
 import {
   findCauseOfSilence,
@@ -45,6 +45,8 @@ export type Verdict = {
   readonly excused: Readonly<Excuses>;
   /** The number of running tasks that Headgate has moved. */
   readonly moves: number;
+  /** Only the fault `overlapping` measures this. */
+  readonly harm?: Harm | undefined;
 };
 
 /** Checks the output, thread deaths and, in a placement case, the promises of docs/guarantees.md. */
@@ -110,14 +112,21 @@ class Judge {
         this.#checkOutput(records, kind !== 'unlogged' && !hasOwnCheck);
       }
     }
-    if (this.#isOverlapping)
-      for (const fault of findOverlappingFaults(this.#spec, this.#events, this.#outputs))
-        this.#violate(fault.event, fault.text, fault.excuse);
+    const { faults = [], harm } = this.#isOverlapping
+      ? findOverlappingFaults(this.#spec, this.#events, this.#outputs)
+      : {};
+    for (const fault of faults) this.#violate(fault, fault.text, fault.excuse);
+    if (harm?.excusedRows) excuse(this.#excused, 'lateWrite', harm.excusedRows);
     for (const fault of findWrongResults(this.#spec, this.#events, this.#outputs)) {
       if (fault.excuse === undefined) this.#violations.push(fault.text);
       else excuse(this.#excused, fault.excuse);
     }
-    return { violations: this.#violations, excused: this.#excused, moves: this.#moves };
+    return {
+      violations: this.#violations,
+      excused: this.#excused,
+      moves: this.#moves,
+      ...(harm && { harm }),
+    };
   }
 
   /** @param view The group just before the event. */
@@ -165,7 +174,8 @@ class Judge {
     const { name, at } = removal;
     const cause = findCauseOfSilence(removal, this.#events, this.#isOverlapping);
     const text = `Promise 1: ${name} was removed for a silence that no kill, freeze or cut explains.`;
-    this.#violate(removal, text, cause && 'takeoverTimeout');
+    const hasTimeout = this.#spec.hasTakeoverTimeout || !this.#isOverlapping;
+    this.#violate(removal, text, hasTimeout ? cause && 'takeoverTimeout' : undefined);
     if (isRefutedByOutput(removal, this.#outputs))
       this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
     if (cause?.type !== 'freeze') return;
@@ -273,7 +283,7 @@ class Judge {
     return isStopping && message.includes('is unknown') && view.tasksOn(thread).length === 0;
   }
 
-  #violate({ at }: Observation, text: string, exception?: ExceptionId): void {
+  #violate({ at }: Pick<Observation, 'at'>, text: string, exception?: ExceptionId): void {
     if (exception === undefined) this.#violations.push(`${formatTime(at)} ${text}`);
     else excuse(this.#excused, exception);
   }

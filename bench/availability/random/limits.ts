@@ -23,3 +23,9 @@ export const WAKE_UP_MS_MAX = 1500;
 export const NO_WRITES_MS_MIN = 4000;
 /** No timeout of the clients or of Headgate explains such a long wait without any activity. */
 export const STALL_MS = 120_000;
+/** The default of `delivery.timeout.ms`, after which a producer gives a record up. */
+export const DELIVERY_TIMEOUT_MS = 120_000;
+/** The default of `max.poll.interval.ms`. */
+export const POLL_INTERVAL_MS_MAX = 300_000;
+/** Once no fault is left, a task has output within a session or a transaction timeout, and a handover. */
+export const RESUME_MS_MAX = 90_000;

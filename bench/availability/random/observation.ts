@@ -69,6 +69,41 @@ export type SilentRemoval = OfInstance & {
   readonly citesChangelogs?: true;
 };
 
+/** A record of a table's input, changelog or output, or a row of its store. A tombstone has no offset and no writer. */
+export type RowRecord = {
+  readonly key: string;
+  /** The offset of the input record that has set the row. */
+  readonly offset?: number;
+  readonly writer?: string;
+  /** When the brokers appended the record to the changelog or the output. */
+  readonly at?: number;
+};
+
+export type RowSource = 'input' | 'changelog' | 'output' | 'store' | 'drainedStore';
+
+/** All that one source has of a task's table, in order. Only the fault `overlapping` records this. */
+export type Rows = OfInstance & {
+  readonly type: 'rows';
+  readonly task: string;
+  readonly source: RowSource;
+  readonly records: readonly RowRecord[];
+};
+
+/** The client's network thread has been told to revoke these active tasks. */
+export type Revocation = OfThread & {
+  readonly type: 'revocation';
+  readonly tasks: readonly string[];
+};
+
+/** An event of the fault `overlapping`, and the broker, Headgate instances or JVM that it strikes. */
+export type EventStep = {
+  readonly type: 'eventBegins' | 'eventEnds';
+  readonly at: number;
+  readonly kind: string;
+  readonly subject: string;
+  readonly isAimed?: boolean;
+};
+
 /** What an application has observed, or what was done to it. Only the removals come from Headgate's reports. */
 export type Observation =
   | Close
@@ -79,18 +114,22 @@ export type Observation =
   | Cut
   | Removal
   | SilentRemoval
-  /** An event of the fault `overlapping`, and the broker, Headgate instances or JVM that it strikes. */
-  | {
-      readonly type: 'eventBegins' | 'eventEnds';
-      readonly at: number;
-      readonly kind: string;
-      readonly subject: string;
-    }
+  | Rows
+  | Revocation
+  | EventStep
+  /** Another Headgate instance owns the group's shard, after the aimed fault that began at `faultAt`. */
+  | { readonly type: 'shardMoved'; readonly at: number; readonly faultAt: number }
+  /** The thread begins a record that takes this long. */
+  | (OfThread & { readonly type: 'slowRecord'; readonly lengthMs: number })
+  /** A drain among overlapping events has ended after this time, and its instance is not safe. */
+  | (OfInstance & {
+      readonly type: 'drainFailed';
+      readonly lengthMs: number;
+      readonly message: string;
+    })
   /** A record has begun to keep the thread from polling. */
   | (OfThread & { readonly type: 'blocked' })
   | (OfThread & { readonly type: 'open'; readonly task: string })
-  /** The client's network thread has been told to revoke these active tasks. */
-  | (OfThread & { readonly type: 'revocation'; readonly tasks: readonly string[] })
   /** The client has deleted a task's state, because it found no offset for this store. */
   | (OfThread & { readonly type: 'wiped'; readonly task: string; readonly store: string })
   | (OfThread & {
@@ -123,7 +162,14 @@ const CATCH_UP_RECORDS_MIN = 200;
 /** Whether an observation shows more than the steady flow of records. */
 export function isActivity(observation: Observation): boolean {
   if (observation.type === 'replicaBatch') return observation.records >= CATCH_UP_RECORDS_MIN;
-  return observation.type !== 'output' && observation.type !== 'membership';
+  return !['output', 'membership', 'slowRecord', 'rows'].includes(observation.type);
+}
+
+/** Whether a thread has given up a task without a revocation or a shutdown. */
+export function isTaskLoss(
+  observation: Observation,
+): observation is Close & { readonly cause: 'lost' | 'corrupted' } {
+  return observation.type === 'close' && ['lost', 'corrupted'].includes(observation.cause);
 }
 
 /** Returns the first assignment in which a task is active. */

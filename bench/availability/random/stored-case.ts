@@ -7,10 +7,12 @@ import type { Observation } from './observation.ts';
 export type StoredCase = {
   readonly spec: ApplicationCase;
   readonly observations: readonly Observation[];
+  /** Why the run itself has failed or is void, which no observation shows. */
+  readonly failures?: readonly string[];
 };
 
-export function writeCase(file: string, { spec, observations }: StoredCase): void {
-  writeFileSync(file, gzipSync(JSON.stringify({ spec, observations })));
+export function writeCase(file: string, { spec, observations, failures }: StoredCase): void {
+  writeFileSync(file, gzipSync(JSON.stringify({ spec, observations, failures })));
 }
 
 export function readCase(file: string): StoredCase {

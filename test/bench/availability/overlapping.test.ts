@@ -13,6 +13,7 @@ import type { Observation, ThreadFailure } from '../../../bench/availability/ran
 import { EVENT_KINDS, nameOf } from '../../../bench/availability/random/overlapping/events.ts';
 import { readRemovals } from '../../../bench/availability/random/overlapping/live-removals.ts';
 import { batchesOf } from '../../search/search-applications.ts';
+import { cut, group, lost, on, removal, spec, takeover, verdictOf } from './overlapping-fixture.ts';
 
 describe('the fault overlapping', () => {
   const batches = Array.from({ length: 20 }, (_, batch) =>
@@ -56,6 +57,25 @@ describe('the fault overlapping', () => {
     }
   });
 
+  it('kills a JVM in at least a tenth of the events of every batch, counting the drains of aimed faults', () => {
+    for (const events of batches.map((batch) => lanesOf(batch).flat())) {
+      const kills = events.filter((event) => nameOf(event) === 'jvm kill');
+      const drains = events.filter(({ aim }) => aim !== undefined);
+      expect(kills.length).to.be.at.least((events.length + drains.length) / 10);
+    }
+  });
+
+  it('aims a quarter of the faults, at a coordinator, the owner of a shard or a JVM', () => {
+    const faults = batches
+      .flatMap((batch) => lanesOf(batch).flat())
+      .filter(({ part }) => part !== 'operation');
+    const aimed = faults.filter(({ aim }) => aim !== undefined);
+    expect(aimed.length / faults.length).to.be.closeTo(0.25, 0.05);
+    for (const event of aimed)
+      expect(nameOf(event)).to.match(/^(broker \w+ coordinator|headgate \w+ one|jvm .*)$/);
+    expect(batches.flat().filter(({ closeMs = 0 }) => closeMs >= 1500).length).to.be.above(50);
+  });
+
   it('keeps three or four JVMs, also during a rollout', () => {
     for (const lanes of batches.map(lanesOf)) {
       let jvms = 3;
@@ -84,26 +104,6 @@ describe('the fault overlapping', () => {
 });
 
 describe('the judge of overlapping events', () => {
-  const spec: ApplicationCase = {
-    ...generateCase(FIRST_OVERLAPPING_SEED + 2),
-    subtopologies: [[{ kind: 'keyValue', history: 'large', inMemory: false }]],
-    partitions: 2,
-  };
-  const on = (name: string, seconds: number) => ({ name, thread: `${name}-1`, at: seconds * 1000 });
-  const joined = (name: string, task: string): Observation[] => [
-    { type: 'start', isDirect: true, ...on(name, 0) },
-    { type: 'membership', state: 'STABLE', memberId: `m-${name}`, ...on(name, 0) },
-    { type: 'open', task, ...on(name, 0) },
-  ];
-  const group = [...joined('a', '0_0'), ...joined('b', '0_1')];
-  const cut: Observation = { type: 'cut', from: 'both', lengthMs: 20_000, ...on('a', 10) };
-  const removal: Observation = {
-    type: 'removal',
-    memberId: 'm-a',
-    exception: 'takeoverTimeout',
-    ...on('a', 14),
-  };
-  const lost: Observation = { type: 'close', task: '0_0', cause: 'lost', ...on('a', 31) };
   /** One record a second, first from `a`. Each entry lowers the count from its second on. */
   const outputs = (task: string, losses: Record<number, number>): Observation[] => {
     let deficit = 0;
@@ -114,13 +114,20 @@ describe('the judge of overlapping events', () => {
       return { type: 'output', task, stream: '0-keyValue0', offset, count, ...on(name, offset) };
     });
   };
-  const verdictOf = (observations: Observation[], changes: Partial<ApplicationCase> = {}) =>
-    judge({ ...spec, ...changes }, [...group, ...observations]);
+  /** These cases have no complete handovers, so other checks object to them too. */
+  const countViolations = (
+    observations: readonly Observation[],
+    changes: Partial<ApplicationCase> = {},
+  ) => verdictOf(observations, changes).violations.filter((text) => text.includes('The output'));
 
   it('excuses a count that is too low by the records of the time of a removal, once', () => {
-    expect(verdictOf([cut, removal, lost, ...outputs('0_0', { 42: 32 })])).to.deep.include({
+    const [early, open] = [
+      { ...removal, at: 9500 },
+      { ...takeover, at: 10_000 },
+    ];
+    expect(verdictOf([cut, early, open, lost, ...outputs('0_0', { 42: 32 })])).to.deep.include({
       violations: [],
-      excused: { takeoverTimeout: 1 },
+      excused: { takeoverTimeout: 1, removedMemberRuns: 1 },
     });
   });
 
@@ -162,7 +169,7 @@ describe('the judge of overlapping events', () => {
     ],
   ] as const) {
     it(`rejects a count that falls ${title}`, () => {
-      const { violations } = verdictOf([...observations], changes);
+      const violations = countViolations(observations, changes);
       expect(violations).to.have.length(1);
       expect(violations[0]).to.contain('The output "0-keyValue0"');
     });
@@ -174,7 +181,7 @@ describe('the judge of overlapping events', () => {
         ? [output, { ...output, name: 'a', count: output.offset + 1 }]
         : [output],
     );
-    expect(verdictOf(beside).violations).to.deep.equal([]);
+    expect(countViolations(beside)).to.deep.equal([]);
   });
 
   it('excuses the end of a live session only after a freeze or a cut, and not in the strict group', () => {

@@ -8,19 +8,12 @@ import type { OverlappingEvent } from './events.ts';
 
 const WAIT = { timeoutMs: 240_000, pause: () => sleep(1000) };
 
-/**
- * Takes one broker down, and resolves when it is back in every in-sync replica set.
- *
- * @param groupId The group whose coordinator the event may strike.
- */
+/** Takes one broker down, and resolves when it is back in every in-sync replica set. */
 export async function strikeBroker(
   cluster: KafkaCluster,
   event: OverlappingEvent<'broker'>,
-  groupId: string,
-  begin: (subject: string) => void,
+  id: number,
 ): Promise<void> {
-  const id = await findBroker(cluster, event, groupId);
-  begin(`${id}`);
   const { action, lengthMs } = event;
   if (action === 'freeze') await cluster.pause(id);
   else await (action === 'kill' ? cluster.kill(id) : cluster.shutDown(id));
@@ -38,7 +31,8 @@ export async function strikeBroker(
   await waitFor(`broker ${id} to be in sync`, isInSync, WAIT);
 }
 
-async function findBroker(
+/** @param groupId The group whose coordinator the event may strike. */
+export async function findBroker(
   cluster: KafkaCluster,
   { target, choice }: OverlappingEvent<'broker'>,
   groupId: string,

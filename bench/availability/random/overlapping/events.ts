@@ -18,6 +18,10 @@ const LENGTH_RANGES_MS = [
 /** The time that a restart adds to an event's length, for planning only. */
 const RECOVERY_MS = 15_000;
 const DRAIN_MS = 40_000;
+/** A quarter of all faults are aimed, and most often those that can move a shard. */
+const AIMED_PERCENT = { broker: 20, headgate: 45, jvm: 18, operation: 0 } as const;
+/** In the lanes of the JVMs, the first event is a kill, and so is every third one after it. */
+const KILL_PERIOD = 3;
 
 const BROKER_EVENTS = (['kill', 'freeze', 'restart'] as const).flatMap((action) =>
   (['any', 'controller', 'coordinator'] as const).map(
@@ -30,8 +34,8 @@ const HEADGATE_EVENTS = [
   ),
   { part: 'headgate', action: 'lose', target: 'one' },
 ] as const;
-const JVM_EVENTS = [
-  { part: 'jvm', action: 'kill' },
+const JVM_KILL = { part: 'jvm', action: 'kill' } as const;
+const JVM_SILENCES = [
   { part: 'jvm', action: 'freeze' },
   ...(['reset', 'hold'] as const).flatMap((action) =>
     (['brokers', 'headgate', 'both'] as const).map(
@@ -43,8 +47,25 @@ const OPERATIONS = (
   ['drainOnSigterm', 'drainByCommand', 'rollout', 'scaleOut', 'scaleIn'] as const
 ).map((action) => ({ part: 'operation', action }) as const);
 
-export const EVENT_KINDS = [...BROKER_EVENTS, ...HEADGATE_EVENTS, ...JVM_EVENTS, ...OPERATIONS];
-type EventKind = (typeof EVENT_KINDS)[number];
+export const EVENT_KINDS = [
+  ...BROKER_EVENTS,
+  ...HEADGATE_EVENTS,
+  JVM_KILL,
+  ...JVM_SILENCES,
+  ...OPERATIONS,
+];
+export type EventKind = (typeof EVENT_KINDS)[number];
+
+/**
+ * An aimed fault starts a drain, and waits for a revocation in one group. It then strikes that group's
+ * coordinator on the brokers, the owner of its shard, or the task's holder or receiver.
+ */
+export type Aim = {
+  readonly operation: 'drainOnSigterm' | 'drainByCommand';
+  /** The position of the group in its batch. */
+  readonly group: number;
+  readonly jvm: 'holder' | 'receiver';
+};
 
 export type OverlappingEvent<Part = EventKind['part']> = Extract<EventKind, { part: Part }> & {
   /** The time since the end of the lane's previous event. */
@@ -53,6 +74,7 @@ export type OverlappingEvent<Part = EventKind['part']> = Extract<EventKind, { pa
   readonly lengthMs: number;
   /** Selects one of the brokers, instances, groups or JVMs. */
   readonly choice: number;
+  readonly aim?: Aim;
 };
 export type Lane = readonly OverlappingEvent[];
 
@@ -71,28 +93,50 @@ export function generateLanes(chance: Chance): readonly Lane[] {
     jvms += Number(operation.action === 'scaleOut') - Number(operation.action === 'scaleIn');
     return operation;
   };
+  const pickJvmEvent = (index: number): EventKind =>
+    index % KILL_PERIOD === 0 ? JVM_KILL : chance.pick<EventKind>(JVM_SILENCES);
   return [
     generateLane(chance, () => chance.pick(BROKER_EVENTS), 30_000),
     generateLane(chance, () => chance.pick(HEADGATE_EVENTS), 30_000),
-    generateLane(chance, () => chance.pick<EventKind>(JVM_EVENTS), 40_000),
-    generateLane(chance, () => chance.pick<EventKind>(JVM_EVENTS), 80_000),
-    generateLane(chance, pickOperation, 30_000),
+    generateLane(chance, pickJvmEvent, 40_000),
+    generateLane(chance, pickJvmEvent, 80_000),
+    // The drains of the aimed faults take the other half of this lane's time.
+    generateLane(chance, pickOperation, 30_000, LANE_MS / 2),
   ];
 }
 
-function generateLane(chance: Chance, pick: () => EventKind, gapMsMax: number): Lane {
+function generateLane(
+  chance: Chance,
+  pick: (index: number) => EventKind,
+  gapMsMax: number,
+  laneMs = LANE_MS,
+): Lane {
   const lane: OverlappingEvent[] = [];
-  for (let plannedMs = 0; plannedMs < LANE_MS; ) {
-    const kind = pick();
+  for (let plannedMs = 0; plannedMs < laneMs; ) {
+    const drawn = pick(lane.length);
+    const aim = chance.percent(AIMED_PERCENT[drawn.part]) ? generateAim(chance) : undefined;
+    const kind = aim === undefined ? drawn : aimedKind(drawn);
     const [minMs, maxMs] = chance.pick(LENGTH_RANGES_MS);
     const drawnMs = chance.between(minMs, maxMs);
     // A freeze stops every group of its JVM, including the one that must keep its session.
     const isLimited = kind.part === 'jvm' && kind.action === 'freeze';
     const lengthMs = isLimited ? Math.min(drawnMs, SHORT_SILENCE_MS_MAX) : drawnMs;
     const afterMs = chance.between(0, gapMsMax);
-    lane.push({ ...kind, afterMs, lengthMs, choice: chance.between(0, 59) });
+    lane.push({ ...kind, afterMs, lengthMs, choice: chance.between(0, 59), ...(aim && { aim }) });
     const drains = kind.action === 'rollout' ? JVMS_MIN : Number(kind.action !== 'scaleOut');
     plannedMs += afterMs + RECOVERY_MS + (kind.part === 'operation' ? drains * DRAIN_MS : lengthMs);
   }
   return lane;
+}
+
+/** Only the first three groups are sure to use the library, which drains on SIGTERM. The last one is too slow. */
+function generateAim(chance: Chance): Aim {
+  const operation = chance.pick(['drainOnSigterm', 'drainByCommand'] as const);
+  const group = chance.between(0, operation === 'drainOnSigterm' ? 2 : 3);
+  return { operation, group, jvm: chance.pick(['holder', 'receiver'] as const) };
+}
+
+function aimedKind(kind: EventKind): EventKind {
+  if (kind.part === 'broker') return { ...kind, target: 'coordinator' };
+  return kind.part === 'headgate' ? { ...kind, target: 'one' } : kind;
 }

@@ -3,15 +3,28 @@
 import type { ExceptionId } from '../../../../test/support/exceptions.ts';
 import type { ApplicationCase } from '../application-case.ts';
 import { GroupView } from '../group-view.ts';
-import { REQUEST_TIMEOUT_MS } from '../limits.ts';
-import type { Observation, Output, Removal } from '../observation.ts';
+import type { Observation, Output } from '../observation.ts';
 import { findCountFalls } from './count-falls.ts';
+import { findFailedDrains, findStalledTasks } from './find-stalls.ts';
 import { findTakenTasks, findUnnoticedRemoval, isLive } from './live-removals.ts';
+import { findTenures, isLateWrite, type Tenure, tenureAt } from './tenures.ts';
+import { findUnexplainedLosses, findWrongRemovals } from './unexplained-losses.ts';
+import { compareRows } from './wrong-rows.ts';
 
 export type Fault = {
-  readonly event: Observation;
+  readonly at: number;
   readonly text: string;
   readonly excuse?: ExceptionId | undefined;
+};
+
+/** What a group has suffered, with or without an excuse. */
+export type Harm = {
+  readonly rowsCompared: number;
+  readonly wrongRows: number;
+  readonly excusedRows: number;
+  /** The records by which the counts have fallen. */
+  readonly lostUpdates: number;
+  readonly liveRemovals: number;
 };
 
 /** @param events Everything but the output, in order. */
@@ -19,72 +32,81 @@ export function findOverlappingFaults(
   spec: ApplicationCase,
   events: readonly Observation[],
   outputs: readonly Output[],
-): Fault[] {
-  return [
+): { readonly faults: readonly Fault[]; readonly harm: Harm } {
+  const tenures = findTenures(spec, events);
+  const { faults: rowFaults, ...rows } = compareRows(spec, events, tenures);
+  const falls = findLostUpdates(spec, events, outputs);
+  const liveRemovals = events.filter(
+    (event) => event.type === 'removal' && isLive(event, event.at, events),
+  ).length;
+  const faults = [
     ...findWrongRemovals(spec, events),
+    ...findUnexplainedLosses(spec, events),
     ...findSecondOwners(spec, events),
-    ...(spec.exactlyOnce ? [] : findLostUpdates(spec, events, outputs)),
+    ...findLateOutputs(outputs, tenures),
+    // Under exactly-once, the judge's check of the output reports any wrong count.
+    ...(spec.exactlyOnce ? [] : falls),
+    ...rowFaults,
+    ...findStalledTasks(spec, events, outputs),
+    ...findFailedDrains(events),
   ];
+  const lostUpdates = falls.reduce((sum, { records }) => sum + records, 0);
+  return { faults, harm: { ...rows, lostUpdates, liveRemovals } };
 }
 
-/** The judge checks the removals at the takeover timeout itself, with a narrower bound. */
-function findWrongRemovals(spec: ApplicationCase, events: readonly Observation[]): Fault[] {
-  return events
-    .filter((event) => event.type === 'removal')
-    .filter((event) => event.exception !== 'takeoverTimeout' && isLive(event, event.at, events))
-    .map((event) => ({
-      event,
-      text: `Promise 1: ${event.name} was removed at its ${event.exception} while it was running.`,
-      excuse: !spec.keepsSessions && followsSilence(event, events) ? event.exception : undefined,
-    }));
-}
-
-/** Whether a freeze or a cut explains a removal. After either, a client may still wait for a request to time out. */
-function followsSilence({ name, at }: Removal, events: readonly Observation[]): boolean {
-  return events.some(
-    (event) =>
-      (event.type === 'freeze' || event.type === 'cut') &&
-      event.name === name &&
-      event.at < at &&
-      at <= event.at + event.lengthMs + REQUEST_TIMEOUT_MS,
-  );
-}
-
+/** A removed instance may run a task beside another one until it begins to rejoin. */
 function findSecondOwners(spec: ApplicationCase, events: readonly Observation[]): Fault[] {
   const view = new GroupView(spec);
   const faults: Fault[] = [];
   for (const event of events) {
+    const { at } = event;
     if (event.type === 'open') {
       for (const owner of view.ownersOf(event.task)) {
-        const isRemoved = [owner, event].some(({ name }) =>
-          findUnnoticedRemoval(name, event.at, events),
-        );
-        faults.push({
-          event,
-          text: `Promise 2: ${owner.thread} and ${event.thread} run task ${event.task}.`,
-          excuse: isRemoved ? 'removedMemberRuns' : undefined,
-        });
+        const isRemoved = [owner, event].some(({ name }) => findUnnoticedRemoval(name, at, events));
+        const text = `Promise 2: ${owner.thread} and ${event.thread} run task ${event.task}.`;
+        faults.push({ at, text, excuse: isRemoved ? 'removedMemberRuns' : undefined });
       }
+    } else if (event.type === 'membership' && event.state === 'JOINING') {
+      for (const task of view.tasksOn(event.thread).filter((id) => view.ownersOf(id).length > 1))
+        faults.push({
+          at,
+          text: `Promise 2: ${event.thread} rejoined, but still shares task ${task}.`,
+        });
     }
     view.apply(event);
   }
   return faults;
 }
 
+/** Reports the first output of each instance that the brokers appended while it did not have the task open. */
+function findLateOutputs(outputs: readonly Output[], tenures: readonly Tenure[]): Fault[] {
+  const faults = new Map<string, Fault>();
+  for (const { name, task, offset, at } of outputs) {
+    const tenure = tenureAt(tenures, name, task, at);
+    if (tenure !== undefined && at <= tenure.closedAt) continue;
+    const excuse = isLateWrite(tenure, at) ? 'lateWrite' : undefined;
+    const key = `${name} ${task} ${tenure?.openedAt} ${excuse}`;
+    const text = `${name} wrote offset ${offset} of task ${task}, which it did not have open.`;
+    if (!faults.has(key)) faults.set(key, { at, text, excuse });
+  }
+  return [...faults.values()];
+}
+
 function findLostUpdates(
   spec: ApplicationCase,
   events: readonly Observation[],
   outputs: readonly Output[],
-): Fault[] {
+): (Fault & { readonly records: number })[] {
   const taken = spec.keepsSessions ? [] : findTakenTasks(spec, events);
   const keyOf = ({ stream, task }: Output): string => `"${stream}" of task ${task}`;
   return [...new Set(outputs.map(keyOf))].flatMap((key) => {
-    const records = outputs.filter((output) => keyOf(output) === key);
-    const removals = taken.filter(({ task }) => task === records[0]?.task);
-    return findCountFalls(records, removals, events).map(({ output, records: lost, excuse }) => ({
-      event: output,
-      text: `The output ${key} has lost ${lost} updates of its count before offset ${output.offset}.`,
+    const stream = outputs.filter((output) => keyOf(output) === key);
+    const removals = taken.filter(({ task }) => task === stream[0]?.task);
+    return findCountFalls(stream, removals, events).map(({ output, records, excuse }) => ({
+      at: output.at,
+      text: `The output ${key} has lost ${records} updates of its count before offset ${output.offset}.`,
       excuse,
+      records,
     }));
   });
 }

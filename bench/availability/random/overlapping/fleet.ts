@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import type { Testbed } from '../../testbed.ts';
 import type { ApplicationCase } from '../application-case.ts';
 import type { Addresses, CaseRun, Hosting } from '../case-run.ts';
@@ -45,9 +46,17 @@ export class Fleet implements Hosting {
     }
   }
 
-  /** @param begin Is called once a JVM is free for the event. */
-  async strike(event: OverlappingEvent<'jvm'>, begin: (subject: string) => void): Promise<void> {
-    const jvm = await this.#pick(event.choice, (each) => !this.#faulty.has(each));
+  /**
+   * @param begin Is called once a JVM is free for the event.
+   * @param preferred The names of the JVMs to strike, if one of them is free.
+   */
+  async strike(
+    event: OverlappingEvent<'jvm'>,
+    begin: (subject: string) => void,
+    preferred: readonly string[] = [],
+  ): Promise<void> {
+    const isFree = (each: Jvm): boolean => !this.#faulty.has(each);
+    const jvm = await this.#pick(event.choice, isFree, ({ name }) => preferred.includes(name));
     this.#faulty.add(jvm);
     begin(jvm.name);
     if (event.action === 'freeze') await jvm.freeze(event.lengthMs);
@@ -61,8 +70,15 @@ export class Fleet implements Hosting {
     this.#faulty.delete(jvm);
   }
 
-  /** @param admin The admin address of a Headgate instance, which may be failing. */
-  async operate({ action, choice }: OverlappingEvent<'operation'>, admin: string): Promise<void> {
+  /**
+   * @param admin The admin address of a Headgate instance, which may be failing.
+   * @param hasTasks For an aimed fault, whether a JVM has tasks to revoke. One without a fault is then preferred.
+   */
+  async operate(
+    { action, choice }: Pick<OverlappingEvent<'operation'>, 'action' | 'choice'>,
+    admin: string,
+    hasTasks?: (jvm: string) => boolean,
+  ): Promise<void> {
     if (action === 'scaleOut') return (await this.#add()).start();
     if (action === 'rollout') {
       for (const old of [...this.#members]) {
@@ -71,14 +87,15 @@ export class Fleet implements Hosting {
       }
       return;
     }
-    const jvm = await this.#pick(choice, () => true);
+    const jvm = await this.#pick(
+      choice,
+      () => true,
+      (each) => hasTasks?.(each.name) === true && !this.#faulty.has(each),
+    );
     if (action === 'scaleIn') return this.#remove(jvm);
     this.#stopping = jvm;
-    // A stop hook lets its process stop whatever the result of the command is.
     if (action === 'drainByCommand')
-      await Promise.allSettled(
-        this.#runs.map((run) => run.drain(jvm.name, { admin, timeoutS: DRAIN_TIMEOUT_S })),
-      );
+      await Promise.all(this.#runs.map((run) => drainByCommand(run, jvm.name, admin)));
     await jvm.terminate();
     this.#stopping = undefined;
     await jvm.start();
@@ -115,11 +132,31 @@ export class Fleet implements Hosting {
   }
 
   /** Picks a running JVM, which may be one that is draining before its removal. */
-  async #pick(choice: number, accepts: (jvm: Jvm) => boolean): Promise<Jvm> {
+  async #pick(
+    choice: number,
+    accepts: (jvm: Jvm) => boolean,
+    prefers: (jvm: Jvm) => boolean,
+  ): Promise<Jvm> {
     const candidates = () => this.#created.filter((jvm) => jvm.isRunning && accepts(jvm));
     await this.#testbed.until(() => candidates().length > 0);
-    const jvm = candidates()[choice % candidates().length];
+    const best = candidates().some(prefers) ? candidates().filter(prefers) : candidates();
+    const jvm = best[choice % best.length];
     if (jvm === undefined) throw new Error('The run was interrupted');
     return jvm;
   }
+}
+
+/** A stop hook lets its process stop whatever the result of the command is, so a failure is left to the judge. */
+async function drainByCommand(run: CaseRun, instance: string, admin: string): Promise<void> {
+  const startedAt = Date.now();
+  await run.drain(instance, { admin, timeoutS: DRAIN_TIMEOUT_S }).catch((error: unknown) => {
+    const [at, name] = [Date.now(), `${run.spec.id}-${instance}`];
+    run.record({
+      type: 'drainFailed',
+      at,
+      name,
+      lengthMs: at - startedAt,
+      message: errorMessage(error),
+    });
+  });
 }

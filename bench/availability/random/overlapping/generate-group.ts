@@ -18,7 +18,7 @@ const DEFERRED = DEFERRED_KINDS.filter((kind) => !DEFERRED_OPERATORS[kind].repar
  * some settings, so that every batch has each of these:
  *
  * - 0: at-least-once in direct mode with the default timeouts, which must keep its sessions.
- * - 1 and 2: exactly-once and at-least-once in direct mode, with the README's command for failures.
+ * - 1 and 2: exactly-once and at-least-once in direct mode, with the command of docs/failures.md.
  * - 3: exactly-once without that command.
  * - 4: slow records.
  */
@@ -70,5 +70,7 @@ export function generateGroup(
     ...(hasCommand && { hasTakeoverTimeout: true, isStandbyOptional: true }),
     ...(keepsSessions && { keepsSessions }),
     ...((position === 4 || (position > 0 && chance.percent(15))) && { slowMs: SLOW_RECORD_MS }),
+    // An aimed fault must land before the holder has confirmed its revocation.
+    ...(position < 4 && chance.percent(85) && { closeMs: chance.between(1500, 3000) }),
   };
 }

@@ -57,13 +57,13 @@ export class Jvm {
     await this.enter(phase);
   }
 
-  /** Limits the restorations after the setup, and slows the records only during the events. */
+  /** Limits the restorations after the setup, and slows the records and the closes only during the events. */
   async enter(phase: Phase): Promise<void> {
     const rate = phase === 'setup' ? RESTORE_RATES.setup : RESTORE_RATES.operations;
     for (const { spec } of this.#runs) {
-      const ms = phase === 'events' ? (spec.slowMs ?? 0) : 0;
+      const { slowMs: ms = 0, closeMs = 0 } = phase === 'events' ? spec : {};
       await this.host?.call('throttle', { name: spec.id, rate });
-      await this.host?.call('slow', { name: spec.id, ms });
+      await this.host?.call('slow', { name: spec.id, ms, closeMs });
     }
   }
 

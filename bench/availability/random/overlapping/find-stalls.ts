@@ -1,0 +1,88 @@
+/** Finds the tasks and the drains that stood still although no fault was left. */
+
+import { type ApplicationCase, tasksOf } from '../application-case.ts';
+import { RESUME_MS_MAX, SESSION_TIMEOUT_MS } from '../limits.ts';
+import type { Observation, Output } from '../observation.ts';
+import { findFaultPeriods, overlaps, type Period, subtractPeriods } from './fault-periods.ts';
+import type { Fault } from './find-faults.ts';
+
+/**
+ * Checks the output of each task from the end of the setup until the last rows were read.
+ *
+ * @param events Everything but the output, in order.
+ */
+export function findStalledTasks(
+  spec: ApplicationCase,
+  events: readonly Observation[],
+  outputs: readonly Output[],
+): Fault[] {
+  const setUpAt = events.find(({ type }) => type === 'settled')?.at;
+  if (setUpAt === undefined)
+    return [{ at: events.at(-1)?.at ?? 0, text: 'The group was never seen to settle.' }];
+  const endAt = (events.findLast(({ type }) => type === 'rows') ?? events.at(-1))?.at ?? setUpAt;
+  const faults = findFaultPeriods(events);
+  return [...tasksOf(spec).keys()].flatMap((task) => {
+    const times = outputs
+      .filter((output) => output.task === task && output.stream === 'input')
+      .map(({ at }) => at)
+      .filter((at) => at > setUpAt && at < endAt)
+      .sort((a, b) => a - b);
+    return [...times, endAt]
+      .map((to, index) => ({ from: times[index - 1] ?? setUpAt, to }))
+      .filter(({ from, to }) => to - from > RESUME_MS_MAX)
+      .flatMap((gap) => {
+        const work = findWork(events, findOwners(task, gap, events));
+        return subtractPeriods(gap, faults).flatMap((calm) => {
+          const idleMs = subtractPeriods(calm, work).reduce(
+            (sum, { from, to }) => sum + to - from,
+            0,
+          );
+          const text = `Task ${task} had no output for ${idleMs} ms without a fault or slow records.`;
+          return idleMs > RESUME_MS_MAX ? { at: calm.to, text } : [];
+        });
+      });
+  });
+}
+
+/**
+ * A drain may fail during or just after a fault, while a thread works off slow records, or if its
+ * instance has only just started.
+ */
+export function findFailedDrains(events: readonly Observation[]): Fault[] {
+  const hindrances = [...findFaultPeriods(events), ...findWork(events)];
+  return events.flatMap((event) => {
+    if (event.type !== 'drainFailed') return [];
+    const { name, at, lengthMs, message } = event;
+    const period = { from: at - lengthMs - SESSION_TIMEOUT_MS, to: at };
+    const isNew = events.some(
+      (start) =>
+        start.type === 'start' &&
+        start.name === name &&
+        start.at <= at &&
+        start.at >= at - SESSION_TIMEOUT_MS,
+    );
+    if (isNew || hindrances.some((hindrance) => overlaps(hindrance, period))) return [];
+    return { at, text: `The drain of ${name} failed without a fault. ${message}` };
+  });
+}
+
+/** Returns the instances that had a task open or were assigned it during a period. */
+function findOwners(task: string, { from, to }: Period, events: readonly Observation[]): string[] {
+  const opens = events
+    .filter((event) => event.type === 'open')
+    .filter((open) => open.task === task);
+  const assignments = events
+    .filter((event) => event.type === 'assignment')
+    .filter(({ active }) => active.includes(task));
+  const holder = opens.findLast(({ at }) => at <= from);
+  const receivers = [...opens, ...assignments].filter(({ at }) => at > from && at <= to);
+  return [...(holder ? [holder] : []), ...receivers].map(({ name }) => name);
+}
+
+/** Returns the times in which these instances, by default all, processed slow records instead of polling. */
+function findWork(events: readonly Observation[], names?: readonly string[]): Period[] {
+  return events
+    .filter((event) => event.type === 'slowRecord')
+    .filter(({ name }) => names?.includes(name) ?? true)
+    .map(({ at, lengthMs }) => ({ from: at, to: at + lengthMs }));
+}

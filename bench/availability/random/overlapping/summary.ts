@@ -1,0 +1,76 @@
+/** Counts what the cases of a batch have covered, and the harm that they have shown, whether or not it is excused. */
+
+import type { Tally } from '../../../../test/search/tally.ts';
+import type { Verdict } from '../judge.ts';
+import { isTaskLoss, type Observation } from '../observation.ts';
+import type { StoredCase } from '../stored-case.ts';
+import { findFaultPeriods, type Period } from './fault-periods.ts';
+import type { Harm } from './find-faults.ts';
+
+const HARM_NAMES: Readonly<Record<keyof Harm, string>> = {
+  rowsCompared: 'rows compared',
+  wrongRows: 'wrong rows',
+  excusedRows: 'wrong rows with an excuse',
+  lostUpdates: 'lost updates',
+  liveRemovals: 'removals of live instances',
+};
+const COUNTED_TYPES: Readonly<Partial<Record<Observation['type'], string>>> = {
+  output: 'output records',
+  drained: 'safe drains',
+  drainFailed: 'failed drains',
+  fenced: 'fenced members',
+  wiped: 'wiped tasks',
+};
+
+type JudgedCase = Pick<StoredCase, 'spec' | 'observations'> & Pick<Verdict, 'harm'>;
+
+export function summarizeBatch(cases: readonly JudgedCase[], tally: Tally): void {
+  for (const { spec, observations, harm } of cases) {
+    const guarantee = spec.exactlyOnce ? 'exactly-once' : 'at-least-once';
+    const command = `${spec.hasTakeoverTimeout ? 'with' : 'without'} the command for failures`;
+    for (const [field, name] of Object.entries(HARM_NAMES))
+      tally.count(`${guarantee}, ${command}: ${name}`, harm?.[field as keyof Harm] ?? 0);
+    for (const [type, name] of Object.entries(COUNTED_TYPES))
+      tally.count(name, observations.filter((event) => event.type === type).length);
+    tally.count('lost tasks', observations.filter(isTaskLoss).length);
+  }
+  const timelines = cases.map(({ observations }) =>
+    observations.filter(({ type }) => type !== 'output').sort((a, b) => a.at - b.at),
+  );
+  const [first = []] = timelines;
+  for (const event of first) if (event.type === 'eventBegins') tally.count(`events: ${event.kind}`);
+  const groups = timelines.map((events) => ({ events, revocations: findRevocations(events) }));
+  for (const { from, to, isAimed } of findFaultPeriods(first)) {
+    const struck = groups.filter(({ revocations }) =>
+      revocations.some((revocation) => revocation.from <= from && from < revocation.to),
+    );
+    const hasMovedShard = struck.some(({ events }) =>
+      events.some(
+        (event) => event.type === 'shardMoved' && event.faultAt === from && event.at <= to,
+      ),
+    );
+    tally.count('faults');
+    tally.count('faults that were aimed', Number(isAimed));
+    tally.count('faults that began during a revocation', Number(struck.length > 0));
+    tally.count(
+      'faults that began during a revocation, and moved its shard',
+      Number(hasMovedShard),
+    );
+  }
+}
+
+/** Returns the time from each order to revoke an active task until its holder had closed it or had gone. */
+function findRevocations(events: readonly Observation[]): Period[] {
+  return events.flatMap((revocation, index) => {
+    if (revocation.type !== 'revocation') return [];
+    return revocation.tasks.flatMap((task) => {
+      const end = events.slice(index).find((event) => {
+        if (!('name' in event) || event.name !== revocation.name) return false;
+        const isOfTask = (event.type === 'open' || event.type === 'close') && event.task === task;
+        return isOfTask || event.type === 'kill' || event.type === 'stopped';
+      });
+      // A task that is opened next was not running at its revocation.
+      return end === undefined || end.type === 'open' ? [] : { from: revocation.at, to: end.at };
+    });
+  });
+}
