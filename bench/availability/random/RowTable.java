@@ -134,9 +134,8 @@ class RowTable {
                     if (System.currentTimeMillis() > deadline) throw new TimeoutException(partition + " cannot be read beyond offset " + consumer.position(partition));
                     for (var record : consumer.poll(Duration.ofMillis(100))) {
                         boolean isInput = topic.equals(inputOf(group));
-                        ObjectNode row = add(records, record.key(), isInput ? null : record.value());
-                        if (!isInput) row.put("at", record.timestamp());
-                        else if (record.value() != null) row.put("offset", record.offset());
+                        ObjectNode row = add(records, record.key(), isInput ? null : record.value()).put("at", record.timestamp());
+                        if (isInput && record.value() != null) row.put("offset", record.offset());
                     }
                 }
                 report(group, partition.partition(), source, records);

@@ -163,7 +163,7 @@ export class CaseRunner {
           }),
         ),
       );
-      await Promise.all(groups.map(({ table }) => table.startChanges()));
+      await Promise.all(groups.map(({ run, table }) => attempt(run, () => table.startChanges())));
       delay.enable();
       const stage = { cluster, deployment: this.#deploymentOf(runs), fleet, runs };
       const events =
@@ -177,8 +177,8 @@ export class CaseRunner {
         delayMs >= SILENCE_MS_MIN ? `The proxies stalled for ${delayMs} ms.` : undefined;
       return await Promise.all(
         groups.map(async ({ run, table }) => {
-          await table.stopChanges();
           await attempt(run, async () => {
+            await table.stopChanges();
             await events;
             await run.operate(events, 0, 1);
             await table.awaitCommit();
@@ -245,8 +245,12 @@ export class CaseRunner {
     const hasFailed = violations.length > 0 || voidReason !== undefined;
     this.#hasFailures ||= hasFailed;
     if (hasFailed || this.#keepsAllLogs) {
-      if (voidReason !== undefined) failures.push(`The run is void. ${voidReason}`);
-      writeCase(join(this.logDir, `${spec.id}.json.gz`), { spec, observations, failures });
+      writeCase(join(this.logDir, `${spec.id}.json.gz`), {
+        spec,
+        observations,
+        failures,
+        voidReason,
+      });
       const journal = await this.#readJournal(spec.id).catch(errorMessage);
       writeFileSync(this.#testbed.logFile(`${spec.id}-journal`), journal);
     }

@@ -75,7 +75,7 @@ export type RowRecord = {
   /** The offset of the input record that has set the row. */
   readonly offset?: number;
   readonly writer?: string;
-  /** When the brokers appended the record to the changelog or the output. */
+  /** When the brokers appended the record to the changelog or the output. An input record's time is no later than that. */
   readonly at?: number;
 };
 

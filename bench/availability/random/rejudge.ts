@@ -17,15 +17,17 @@ const batches = new Map<string, (StoredCase & Verdict)[]>();
 for (const file of files) {
   try {
     const stored = readCase(file);
-    const { spec, observations, failures = [] } = stored;
+    const { spec, observations, failures = [], voidReason } = stored;
     const verdict = judge(spec, observations);
     const violations = [...verdict.violations, ...failures];
+    if (voidReason !== undefined) violations.push(`The run is void. ${voidReason}`);
     if (observations.length === 0) violations.push('The case has no observations.');
     const summary = `${verdict.moves} moves, ${violations.length} violations, excused ${JSON.stringify(verdict.excused)}`;
     console.log([`${file}: ${summary}`, ...violations].join('\n  '));
     if (violations.length > 0) process.exitCode ||= 1;
     const key = JSON.stringify([dirname(file), spec.headgateFault.lanes]);
-    if (verdict.harm) batches.set(key, [...(batches.get(key) ?? []), { ...stored, ...verdict }]);
+    if (verdict.harm && voidReason === undefined)
+      batches.set(key, [...(batches.get(key) ?? []), { ...stored, ...verdict }]);
   } catch (error) {
     console.error(`Cannot judge ${file}: ${errorMessage(error)}`);
     process.exitCode = 2;

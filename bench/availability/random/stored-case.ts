@@ -7,12 +7,13 @@ import type { Observation } from './observation.ts';
 export type StoredCase = {
   readonly spec: ApplicationCase;
   readonly observations: readonly Observation[];
-  /** Why the run itself has failed or is void, which no observation shows. */
+  /** Why the run itself has failed, which no observation shows. */
   readonly failures?: readonly string[];
+  readonly voidReason?: string | undefined;
 };
 
-export function writeCase(file: string, { spec, observations, failures }: StoredCase): void {
-  writeFileSync(file, gzipSync(JSON.stringify({ spec, observations, failures })));
+export function writeCase(file: string, stored: StoredCase): void {
+  writeFileSync(file, gzipSync(JSON.stringify(stored)));
 }
 
 export function readCase(file: string): StoredCase {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
+import { judge } from '../../../bench/availability/random/judge.ts';
 import type { Observation } from '../../../bench/availability/random/observation.ts';
 import { summarizeBatch } from '../../../bench/availability/random/overlapping/summary.ts';
 import { writeCase } from '../../../bench/availability/random/stored-case.ts';
@@ -43,14 +44,17 @@ describe('the causes that the judge of overlapping events requires', () => {
   it("rejects old values after the next owner's, unless their writer has just been removed", () => {
     for (const changes of [{}, STRICT])
       expect(violationsOf([...handover, ...outputs, ...oldValues(50)], changes)).to.match(
-        /^\S+ a wrote offset 0 of task 0_0, which it did not have open.$/,
+        /^\S+ a wrote offset 0 of task 0_0, which was no longer its own.$/,
       );
     const removed = [cut, removal, takeover, lost, ...outputs];
     expect(verdictOf([...removed, ...oldValues(30.5), ...oldValues(32)])).to.deep.include({
       violations: [],
-      excused: { removedMemberRuns: 1, lateWrite: 1 },
+      excused: { takeoverTimeout: 1, removedMemberRuns: 1, lateWrite: 1 },
     });
-    expect(violationsOf([...removed, ...oldValues(290)])).to.contain('did not have open');
+    expect(violationsOf([...removed, ...oldValues(290)])).to.contain('no longer its own');
+    const unnoticed = [cut, removal, takeover, ...outputs];
+    expect(violationsOf([...unnoticed, ...oldValues(170)])).to.equal('');
+    expect(violationsOf([...unnoticed, ...oldValues(190)])).to.contain('no longer its own');
   });
 
   it('rejects an instance that rejoins and keeps a task beside its next owner', () => {
@@ -65,6 +69,56 @@ describe('the causes that the judge of overlapping events requires', () => {
     const silence: Observation = { type: 'silentRemoval', memberIds: ['m-a'], ...on('a', 14) };
     expect(violationsOf([cut, removal], STRICT)).to.contain('which its group does not have');
     expect(violationsOf([cut, silence], STRICT)).to.contain('for a silence');
+  });
+
+  it('fails a removal whose member or silence was not observed', () => {
+    expect(violationsOf([{ ...removal, memberId: 'x', exception: 'sessionTimeout' }])).to.contain(
+      'never seen to have the removed member x',
+    );
+    expect(judge(spec, [...group, removal]).violations.join()).to.contain('gives no silence');
+  });
+
+  it('excuses a count that falls after an exit only if that instance is seen to write late', () => {
+    const counted = (
+      name: string,
+      seconds: number,
+      offset: number,
+      count: number,
+    ): Observation => ({
+      type: 'output',
+      task: '0_0',
+      stream: '0-keyValue0',
+      offset,
+      count,
+      ...on(name, seconds),
+    });
+    const observations: Observation[] = [
+      cut,
+      { type: 'stopped', ...on('a', 12) },
+      takeover,
+      ...range(0, 40).map((offset) =>
+        counted(
+          offset < 10 ? 'a' : 'b',
+          offset < 10 ? offset : offset + 5,
+          offset,
+          offset + 1 - (offset < 30 ? 0 : 5),
+        ),
+      ),
+    ];
+    expect(violationsOf(observations)).to.contain('has lost 5 updates');
+    expect(violationsOf([...observations, counted('a', 30, 10, 11)])).to.equal('');
+  });
+
+  it('excuses a wipe by an earlier stop only until the task has been opened again', () => {
+    const wiped: Observation = { type: 'wiped', task: '0_0', store: 's', ...on('a', 900) };
+    const stopped: Observation[] = [
+      { type: 'stop', ...on('a', 1) },
+      { type: 'stopped', ...on('a', 2) },
+    ];
+    expect(violationsOf([...stopped, wiped])).to.equal('');
+    expect(
+      violationsOf([...stopped, { type: 'open', task: '0_0', ...on('a', 5) }, wiped]),
+    ).to.contain('wiped task 0_0');
   });
 
   it('excuses an expired session only by faults that fill it', () => {
@@ -178,11 +232,13 @@ describe('the summary of overlapping faults', () => {
     };
   });
   const observations: Observation[] = [
+    { type: 'silentRemoval', memberIds: ['m-a'], ...on('a', 14) },
     cut,
     removal,
     takeover,
     lost,
     ...counts,
+    { type: 'revocation', tasks: ['0_1'], ...on('a', 190) },
     { type: 'revocation', tasks: ['0_1'], ...on('b', 200) },
     ...fault('broker kill any', 199, 230),
     ...fault('jvm freeze', 201, 202),

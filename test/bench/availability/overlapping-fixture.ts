@@ -47,7 +47,15 @@ export function rowsOf(
 /** Each task has one row, which is right in every source. A later observation of a source replaces these. */
 export const rightRows = (seconds = 0): Observation[] =>
   ['0_0', '0_1'].flatMap((task) =>
-    SOURCES.map((source) => rowsOf(source, [{ key: 'k', offset: 0 }], task, seconds)),
+    SOURCES.map((source) => {
+      const offsets = source === 'store' || source === 'drainedStore' ? [1] : [0, 1];
+      return rowsOf(
+        source,
+        offsets.map((offset) => ({ key: 'k', offset })),
+        task,
+        seconds,
+      );
+    }),
   );
 
 export const group: readonly Observation[] = [
@@ -79,9 +87,15 @@ export const handover: readonly Observation[] = [
   { type: 'open', task: '0_0', ...on('b', 10) },
 ];
 
+/** Adds the journal's sentence for each removal at the takeover timeout. */
 export function verdictOf(
   observations: readonly Observation[],
   changes: Partial<ApplicationCase> = {},
 ) {
-  return judge({ ...spec, ...changes }, [...group, ...observations]);
+  const silences = observations.flatMap((event): Observation | [] =>
+    event.type === 'removal' && event.exception === 'takeoverTimeout'
+      ? { type: 'silentRemoval', name: event.name, at: event.at, memberIds: [event.memberId] }
+      : [],
+  );
+  return judge({ ...spec, ...changes }, [...group, ...observations, ...silences]);
 }

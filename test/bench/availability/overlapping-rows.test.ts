@@ -114,6 +114,7 @@ describe('the comparison of rows after overlapping faults', () => {
     ['under exactly-once', [...FALSE_REMOVAL, ...overwritten(30)], { exactlyOnce: true }],
     ['after a removal in the strict group', [...FALSE_REMOVAL, ...overwritten(30)], STRICT],
     ['before the removal', [...FALSE_REMOVAL, ...overwritten(13)]],
+    ['long after an exit', [killed, takeover, ...overwritten(43)]],
     ['after a revocation', [...handover, ...overwritten(30)]],
     ['after the delivery timeout', [...FALSE_REMOVAL, ...overwritten(152)]],
     ['after its writer has the task again', [...FALSE_REMOVAL, ...reopened, ...overwritten(42)]],
@@ -136,8 +137,40 @@ describe('the comparison of rows after overlapping faults', () => {
     });
   }
 
+  it('rejects a late write of something that the input never had', () => {
+    for (const last of [tombstone(30), set(9, 'a', 30)])
+      expect(
+        verdictOf([...FALSE_REMOVAL, ...table([1, 2], [set(2, 'b', 20), last])]).violations,
+      ).to.have.length(4);
+  });
+
+  it('does not take an earlier tombstone for a deletion that was never written', () => {
+    const input = rowsOf('input', [tombstone(4), { key: 'k', offset: 1, at: 8000 }, tombstone(18)]);
+    const observations = [...FALSE_REMOVAL, ...table([], [tombstone(5), set(1, 'a', 30)]), input];
+    expect(verdictOf(observations).violations).to.have.length(4);
+  });
+
+  it('rejects exactly-once output that lacks or repeats a change, although its last one is right', () => {
+    for (const offsets of [[2], [1, 1, 2]]) {
+      const observations = table(
+        [1, 2],
+        offsets.map((offset) => set(offset, 'a', 5)),
+      );
+      expect(verdictOf(observations).violations).to.deep.equal([]);
+      expect(verdictOf(observations, { exactlyOnce: true }).violations.join()).to.contain(
+        'lacks or repeats a change of the row k',
+      );
+    }
+  });
+
+  it('fails a case whose rows never changed', () => {
+    expect(verdictOf(table([1], [set(1, 'a', 5)])).violations.join()).to.contain(
+      'No row of task 0_0 has changed',
+    );
+  });
+
   it('does not excuse a store by a late write that its changelog has since replaced', () => {
-    const healed = table([1, 2], [set(1, 'a', 16), set(2, 'b', 20)]);
+    const healed = table([1, 2], [set(2, 'b', 16), set(1, 'a', 18), set(2, 'b', 20)]);
     const stale = rowsOf('store', [{ key: 'k', offset: 1, writer: 'a' }]);
     expect(verdictOf([...FALSE_REMOVAL, ...healed, stale]).violations).to.have.length(1);
   });

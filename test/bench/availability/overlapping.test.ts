@@ -125,9 +125,10 @@ describe('the judge of overlapping events', () => {
       { ...removal, at: 9500 },
       { ...takeover, at: 10_000 },
     ];
-    expect(verdictOf([cut, early, open, lost, ...outputs('0_0', { 42: 32 })])).to.deep.include({
+    const longer: Observation = { type: 'cut', from: 'both', lengthMs: 25_000, ...on('a', 5) };
+    expect(verdictOf([longer, early, open, lost, ...outputs('0_0', { 42: 32 })])).to.deep.include({
       violations: [],
-      excused: { takeoverTimeout: 1, removedMemberRuns: 1 },
+      excused: { takeoverTimeout: 2, removedMemberRuns: 1 },
     });
   });
 
@@ -207,7 +208,7 @@ describe('the judge of overlapping events', () => {
     expect(verdictOf([cut, second]).violations.join()).to.contain('a-1 and b-1 run task 0_0');
     expect(verdictOf([cut, removal, second])).to.deep.include({
       violations: [],
-      excused: { removedMemberRuns: 1 },
+      excused: { takeoverTimeout: 1, removedMemberRuns: 1 },
     });
   });
 
@@ -233,10 +234,10 @@ describe('the judge of overlapping events', () => {
     const drained: Observation = { type: 'drained', ...on('a', 20) };
     const rejoined: Observation = { type: 'membership', state: 'JOINING', ...on('a', 18) };
     expect(verdictOf([drained]).violations.join()).to.contain('The drain ended while a ran 0_0');
-    expect(verdictOf([removal, rejoined, drained]).violations).to.have.length(1);
-    expect(verdictOf([removal, drained])).to.deep.include({
+    expect(verdictOf([cut, removal, rejoined, drained]).violations).to.have.length(1);
+    expect(verdictOf([cut, removal, drained])).to.deep.include({
       violations: [],
-      excused: { removedMemberRuns: 1 },
+      excused: { takeoverTimeout: 1, removedMemberRuns: 1 },
     });
   });
 
@@ -248,8 +249,13 @@ describe('the judge of overlapping events', () => {
       ...on('a', seconds),
     });
     const inGateway = group.map((event) => ({ ...event, isDirect: false }));
-    expect(judge(spec, [...inGateway, cut, removal, death(31)]).violations).to.deep.equal([]);
-    expect(judge(spec, [...inGateway, cut, removal, death(80)]).violations).to.have.length(1);
+    const silence: Observation = { type: 'silentRemoval', memberIds: ['m-a'], ...on('a', 14) };
+    expect(judge(spec, [...inGateway, cut, removal, silence, death(31)]).violations).to.deep.equal(
+      [],
+    );
+    expect(judge(spec, [...inGateway, cut, removal, silence, death(80)]).violations).to.have.length(
+      1,
+    );
     expect(verdictOf([cut, removal, death(31)]).violations).to.have.length(1);
     const withoutRemoval: Observation[] = [
       { type: 'headgateFails', at: 30_000 },

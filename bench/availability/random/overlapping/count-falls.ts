@@ -9,13 +9,13 @@
 
 import { HANDOVER_MS_MAX } from '../limits.ts';
 import type { Observation, Output } from '../observation.ts';
-import { endOfSilence, type RemovalException, type TakenTask } from './live-removals.ts';
+import { endOfSilence, type TakenTask } from './live-removals.ts';
 
 export type CountFall = {
   /** The first output of the store that lacks the updates. */
   readonly output: Output;
   readonly records: number;
-  readonly excuse: RemovalException | undefined;
+  readonly excuse: TakenTask['exception'] | undefined;
 };
 
 /**

@@ -35,7 +35,7 @@ export function findOverlappingFaults(
 ): { readonly faults: readonly Fault[]; readonly harm: Harm } {
   const tenures = findTenures(spec, events);
   const { faults: rowFaults, ...rows } = compareRows(spec, events, tenures);
-  const falls = findLostUpdates(spec, events, outputs);
+  const falls = findLostUpdates(spec, events, outputs, tenures);
   const liveRemovals = events.filter(
     (event) => event.type === 'removal' && isLive(event, event.at, events),
   ).length;
@@ -78,15 +78,15 @@ function findSecondOwners(spec: ApplicationCase, events: readonly Observation[])
   return faults;
 }
 
-/** Reports the first output of each instance that the brokers appended while it did not have the task open. */
+/** Reports the first output of each instance that the brokers appended after it had closed the task, or should have. */
 function findLateOutputs(outputs: readonly Output[], tenures: readonly Tenure[]): Fault[] {
   const faults = new Map<string, Fault>();
   for (const { name, task, offset, at } of outputs) {
     const tenure = tenureAt(tenures, name, task, at);
-    if (tenure !== undefined && at <= tenure.closedAt) continue;
+    if (tenure !== undefined && at <= Math.min(tenure.closedAt, tenure.writtenBy)) continue;
     const excuse = isLateWrite(tenure, at) ? 'lateWrite' : undefined;
     const key = `${name} ${task} ${tenure?.openedAt} ${excuse}`;
-    const text = `${name} wrote offset ${offset} of task ${task}, which it did not have open.`;
+    const text = `${name} wrote offset ${offset} of task ${task}, which was no longer its own.`;
     if (!faults.has(key)) faults.set(key, { at, text, excuse });
   }
   return [...faults.values()];
@@ -96,12 +96,22 @@ function findLostUpdates(
   spec: ApplicationCase,
   events: readonly Observation[],
   outputs: readonly Output[],
+  tenures: readonly Tenure[],
 ): (Fault & { readonly records: number })[] {
   const taken = spec.keepsSessions ? [] : findTakenTasks(spec, events);
   const keyOf = ({ stream, task }: Output): string => `"${stream}" of task ${task}`;
   return [...new Set(outputs.map(keyOf))].flatMap((key) => {
     const stream = outputs.filter((output) => keyOf(output) === key);
     const removals = taken.filter(({ task }) => task === stream[0]?.task);
+    // An instance that has exited or lost its task without a removal must be seen to write late.
+    for (const tenure of tenures) {
+      const { name, task, openedAt, lostAt, closedAt } = tenure;
+      const isLate = (output: Output): boolean =>
+        tenureAt(tenures, output.name, output.task, output.at) === tenure &&
+        isLateWrite(tenure, output.at);
+      if (lostAt === closedAt && stream.some(isLate))
+        removals.push({ name, task, openedAt, at: lostAt, exception: 'lateWrite' });
+    }
     return findCountFalls(stream, removals, events).map(({ output, records, excuse }) => ({
       at: output.at,
       text: `The output ${key} has lost ${records} updates of its count before offset ${output.offset}.`,

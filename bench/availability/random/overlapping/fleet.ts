@@ -17,6 +17,8 @@ export class Fleet implements Hosting {
   /** The JVMs that no operation has removed for good, oldest first. */
   #members: Jvm[] = [];
   readonly #faulty = new Set<Jvm>();
+  /** Settles when a killed JVM may start again. */
+  readonly #downtimes = new Map<Jvm, Promise<void>>();
   /** An operation decides whether this JVM starts again, even if it is killed meanwhile. */
   #stopping: Jvm | undefined;
   #runs: readonly CaseRun[] = [];
@@ -63,7 +65,8 @@ export class Fleet implements Hosting {
     else if (event.action !== 'kill') await jvm.cut(event.target, event.action, event.lengthMs);
     else {
       await jvm.kill();
-      await sleep(event.lengthMs);
+      this.#downtimes.set(jvm, sleep(event.lengthMs));
+      await this.#downtimes.get(jvm);
       if (this.#members.includes(jvm) && this.#stopping !== jvm) await jvm.start();
     }
     await sleep(REST_MS);
@@ -97,6 +100,7 @@ export class Fleet implements Hosting {
     if (action === 'drainByCommand')
       await Promise.all(this.#runs.map((run) => drainByCommand(run, jvm.name, admin)));
     await jvm.terminate();
+    await this.#downtimes.get(jvm);
     this.#stopping = undefined;
     await jvm.start();
   }

@@ -15,7 +15,11 @@ const EXCEPTIONS = {
 } as const;
 export type RemovalException = (typeof EXCEPTIONS)[keyof typeof EXCEPTIONS];
 
-export type TakenTask = Removal & { readonly task: string; readonly openedAt: number };
+export type TakenTask = Pick<Removal, 'name' | 'at'> & {
+  readonly task: string;
+  readonly openedAt: number;
+  readonly exception: RemovalException | 'lateWrite';
+};
 
 /** Returns the journal's removals for a timeout, one for each member. */
 export function readRemovals(entries: readonly Pick<JournalEntry, 'atMs' | 'events'>[]): Removal[] {

@@ -1,11 +1,13 @@
 /** Counts what the cases of a batch have covered, and the harm that they have shown, whether or not it is excused. */
 
 import type { Tally } from '../../../../test/search/tally.ts';
+import type { ApplicationCase } from '../application-case.ts';
 import type { Verdict } from '../judge.ts';
 import { isTaskLoss, type Observation } from '../observation.ts';
 import type { StoredCase } from '../stored-case.ts';
 import { findFaultPeriods, type Period } from './fault-periods.ts';
 import type { Harm } from './find-faults.ts';
+import { findTenures, tenureAt } from './tenures.ts';
 
 const HARM_NAMES: Readonly<Record<keyof Harm, string>> = {
   rowsCompared: 'rows compared',
@@ -34,12 +36,12 @@ export function summarizeBatch(cases: readonly JudgedCase[], tally: Tally): void
       tally.count(name, observations.filter((event) => event.type === type).length);
     tally.count('lost tasks', observations.filter(isTaskLoss).length);
   }
-  const timelines = cases.map(({ observations }) =>
-    observations.filter(({ type }) => type !== 'output').sort((a, b) => a.at - b.at),
-  );
-  const [first = []] = timelines;
+  const groups = cases.map(({ spec, observations }) => {
+    const events = observations.filter(({ type }) => type !== 'output').sort((a, b) => a.at - b.at);
+    return { spec, events, revocations: findRevocations(spec, events) };
+  });
+  const first = groups[0]?.events ?? [];
   for (const event of first) if (event.type === 'eventBegins') tally.count(`events: ${event.kind}`);
-  const groups = timelines.map((events) => ({ events, revocations: findRevocations(events) }));
   for (const { from, to, isAimed } of findFaultPeriods(first)) {
     const struck = groups.filter(({ revocations }) =>
       revocations.some((revocation) => revocation.from <= from && from < revocation.to),
@@ -52,6 +54,11 @@ export function summarizeBatch(cases: readonly JudgedCase[], tally: Tally): void
     tally.count('faults');
     tally.count('faults that were aimed', Number(isAimed));
     tally.count('faults that began during a revocation', Number(struck.length > 0));
+    const isQuick = struck.some(({ spec }) => spec.slowMs === undefined);
+    tally.count(
+      'faults that began during a revocation in a group without slow records',
+      Number(isQuick),
+    );
     tally.count(
       'faults that began during a revocation, and moved its shard',
       Number(hasMovedShard),
@@ -59,18 +66,12 @@ export function summarizeBatch(cases: readonly JudgedCase[], tally: Tally): void
   }
 }
 
-/** Returns the time from each order to revoke an active task until its holder had closed it or had gone. */
-function findRevocations(events: readonly Observation[]): Period[] {
-  return events.flatMap((revocation, index) => {
-    if (revocation.type !== 'revocation') return [];
-    return revocation.tasks.flatMap((task) => {
-      const end = events.slice(index).find((event) => {
-        if (!('name' in event) || event.name !== revocation.name) return false;
-        const isOfTask = (event.type === 'open' || event.type === 'close') && event.task === task;
-        return isOfTask || event.type === 'kill' || event.type === 'stopped';
-      });
-      // A task that is opened next was not running at its revocation.
-      return end === undefined || end.type === 'open' ? [] : { from: revocation.at, to: end.at };
-    });
-  });
+/** Returns the time from each order to revoke an open task until its holder had closed it or had gone. */
+function findRevocations(spec: ApplicationCase, events: readonly Observation[]): Period[] {
+  const tenures = findTenures(spec, events);
+  return events
+    .filter((event) => event.type === 'revocation')
+    .flatMap(({ name, tasks, at }) =>
+      tasks.map((task) => ({ from: at, to: tenureAt(tenures, name, task, at)?.closedAt ?? at })),
+    );
 }

@@ -7,7 +7,7 @@
  */
 
 import type { ApplicationCase } from '../application-case.ts';
-import { DELIVERY_TIMEOUT_MS, REQUEST_TIMEOUT_MS } from '../limits.ts';
+import { DELIVERY_TIMEOUT_MS, POLL_INTERVAL_MS_MAX, REQUEST_TIMEOUT_MS } from '../limits.ts';
 import type { Observation } from '../observation.ts';
 import { endOfSilence, findUnnoticedRemoval, isLive } from './live-removals.ts';
 
@@ -43,9 +43,15 @@ export function findTenures(spec: ApplicationCase, events: readonly Observation[
     const isRevoked = end?.type === 'close' && end.cause === 'revoked';
     const hasExcuse = !spec.exactlyOnce && !(spec.keepsSessions && removal !== undefined);
     const lostAt = hasExcuse ? (removal?.at ?? (isRevoked ? Infinity : closedAt)) : Infinity;
-    const writtenBy = Math.max(
-      closedAt + DELIVERY_TIMEOUT_MS,
-      endOfSilence(name, closedAt, events) + REQUEST_TIMEOUT_MS,
+    const arrivalOf = (at: number, retryMs: number): number =>
+      Math.max(at + retryMs, endOfSilence(name, at, events) + REQUEST_TIMEOUT_MS);
+    // A producer that is still running retries its writes, and a thread learns of a removal only at a poll.
+    const isRunning = end?.type === 'close' && end.cause !== 'shutdown';
+    const pollMs = spec.slowMs === undefined ? 0 : POLL_INTERVAL_MS_MAX;
+    const noticedBy = removal ? endOfSilence(name, removal.at, events) + pollMs : Infinity;
+    const writtenBy = Math.min(
+      arrivalOf(closedAt, isRunning ? DELIVERY_TIMEOUT_MS : 0),
+      arrivalOf(noticedBy + DELIVERY_TIMEOUT_MS, 0),
     );
     return { name, task, openedAt, closedAt, lostAt, writtenBy };
   });

@@ -22,10 +22,21 @@ import { isLive } from './live-removals.ts';
 export function findWrongRemovals(spec: ApplicationCase, events: readonly Observation[]): Fault[] {
   return events.flatMap((event) => {
     if (event.type !== 'removal') return [];
-    const { name, exception, at } = event;
+    const { name, memberId, exception, at } = event;
+    if (!events.some((other) => other.type === 'membership' && other.memberId === memberId))
+      return { at, text: `${name} was never seen to have the removed member ${memberId}.` };
     if (exception === 'takeoverTimeout') {
-      const text = `Promise 1: ${name} was removed at a takeover timeout, which its group does not have.`;
-      return spec.hasTakeoverTimeout ? [] : { at, text };
+      if (!spec.hasTakeoverTimeout)
+        return {
+          at,
+          text: `Promise 1: ${name} was removed at a takeover timeout, which its group does not have.`,
+        };
+      const isJudged = events.some(
+        (other) => other.type === 'silentRemoval' && other.memberIds.includes(memberId),
+      );
+      return isJudged
+        ? []
+        : { at, text: `The journal gives no silence for the removal of ${name}.` };
     }
     if (!isLive(event, at, events)) return [];
     const text = `Promise 1: ${name} was removed at its ${exception} while it was running.`;
@@ -69,8 +80,18 @@ export function findUnexplainedLosses(
       if (event.type === 'freeze' || event.type === 'cut')
         return { from: event.at, to: event.at + event.lengthMs };
       // A stop can end without a clean close, and its state is wiped only when the task is next opened.
-      const hasExited = event.type === 'kill' || event.type === 'stop';
-      return hasExited ? { from: event.at, to: loss.type === 'wiped' ? Infinity : event.at } : [];
+      if (event.type !== 'kill' && event.type !== 'stop') return [];
+      const isReopened = (open: Observation): boolean =>
+        open.type === 'open' &&
+        open.name === loss.name &&
+        'task' in loss &&
+        open.task === loss.task &&
+        open.at > event.at &&
+        open.at < loss.at;
+      return {
+        from: event.at,
+        to: loss.type === 'wiped' && !events.some(isReopened) ? Infinity : event.at,
+      };
     });
     const before = { from: loss.at - withinMs, to: loss.at };
     if ([...shared, ...own].some((fault) => overlaps(fault, before))) return [];

@@ -46,6 +46,16 @@ export function compareRows(
       faults.push({ at, text: `The input of the rows of task ${task} is empty.` });
     if (input === undefined || input.records.length === 0) continue;
     const expected = historiesOf(input);
+    if (expected.size === input.records.length)
+      faults.push({ at, text: `No row of task ${task} has changed since it was loaded.` });
+    const output = read('output');
+    const inexact =
+      spec.exactlyOnce && output ? findInexactKey(expected, historiesOf(output)) : undefined;
+    if (inexact !== undefined)
+      faults.push({
+        at,
+        text: `The output of task ${task} lacks or repeats a change of the row ${inexact}.`,
+      });
     const changelog = historiesOf(read('changelog'));
     const own = tenures.filter((tenure) => tenure.task === task);
     const wrong = Object.entries(COPIES).flatMap(([source, name]) => {
@@ -76,6 +86,13 @@ function historiesOf(rows: Rows | undefined): Histories {
   return histories;
 }
 
+/** The processor emits every input record, so exactly-once output has each key's whole history. */
+function findInexactKey(input: Histories, output: Histories): string | undefined {
+  const offsetsOf = (records: readonly RowRecord[] = []): string =>
+    JSON.stringify(records.map(({ offset }) => offset));
+  return [...input.keys()].find((key) => offsetsOf(input.get(key)) !== offsetsOf(output.get(key)));
+}
+
 /** @param changelog Present for a store, whose rows are explained by the records that it may have restored. */
 function findWrongRows(
   expected: Histories,
@@ -84,13 +101,17 @@ function findWrongRows(
   tenures: readonly Tenure[],
 ): WrongRow[] {
   return [...new Set([...expected.keys(), ...found.keys()])].flatMap((key) => {
-    const right = expected.get(key)?.at(-1)?.offset;
+    const input = expected.get(key) ?? [];
+    const { offset: right, at: dueAt = 0 } = input.at(-1) ?? {};
     const { offset, writer } = found.get(key)?.at(-1) ?? {};
     if (offset === right) return [];
     const history = (changelog ?? found).get(key) ?? [];
-    // A late write can only overwrite the right record. It does not explain the lack of one.
-    const rightIndex = history.findIndex((record) => record.offset === right);
-    const overwrites = rightIndex < 0 ? [] : history.slice(changelog ? rightIndex + 1 : -1);
+    // A late write can only overwrite the right record with an earlier one. It does not explain the lack of one.
+    const rightIndex = history.findLastIndex(
+      ({ offset, at = 0 }) => offset === right && at >= dueAt,
+    );
+    const isEarlier = rightIndex >= 0 && input.some((record) => record.offset === offset);
+    const overwrites = isEarlier ? history.slice(changelog ? rightIndex + 1 : -1) : [];
     const isExcused = overwrites.some(
       (record) => record.offset === offset && record.writer === writer && isLate(record, tenures),
     );
