@@ -41,8 +41,7 @@ extendedSuite('real applications under overlapping faults of brokers, Headgate a
         voidReason: undefined,
       });
       const ended = observations.filter(({ type }) => type === 'eventEnds');
-      const events = headgateFault.lanes?.flat() ?? [];
-      expect(ended).to.have.length(events.length + events.filter(({ aim }) => aim).length);
+      expect(ended).to.have.length(headgateFault.lanes?.flat().length ?? 0);
     });
   }
 });

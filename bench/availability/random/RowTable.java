@@ -42,6 +42,7 @@ class RowTable {
         }
     }
 
+    @SuppressWarnings("removal")
     static void addTo(StreamsBuilder builder, String group, String instance, boolean inMemory) {
         var supplier = inMemory ? Stores.inMemoryKeyValueStore(STORE) : Stores.persistentKeyValueStore(STORE);
         builder.addStateStore(Stores.keyValueStoreBuilder(supplier, Serdes.String(), Serdes.String()).withCachingEnabled());

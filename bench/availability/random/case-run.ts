@@ -1,4 +1,4 @@
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -70,8 +70,7 @@ export class CaseRun {
   readonly spec: ApplicationCase;
   readonly observations: Observation[] = [];
   readonly view: GroupView;
-  /** Is called with each revocation of active tasks. */
-  onRevocation: ((revocation: Revocation) => void) | undefined;
+  readonly #revocations = new EventEmitter();
   readonly #environment: Environment;
   readonly #outputPartition: number;
   #starts = 0;
@@ -117,10 +116,16 @@ export class CaseRun {
     if (isActivity(observation) || observation.type === 'membership')
       this.log(formatObservation(observation));
     if (observation.type === 'revocation' && observation.tasks.length > 0)
-      this.onRevocation?.(observation);
+      this.#revocations.emit('revocation', observation);
     if (observation.type !== 'output') return;
     const key = `${observation.task} ${observation.stream}`;
     this.#offsets.set(key, Math.max(this.#offsets.get(key) ?? 0, observation.offset));
+  }
+
+  /** Resolves with the next revocation of active tasks, or with undefined once the signal is aborted. */
+  async nextRevocation(signal: AbortSignal): Promise<Revocation | undefined> {
+    const [revocation] = await once(this.#revocations, 'revocation', { signal }).catch(() => []);
+    return revocation;
   }
 
   /** Creates the topics and their history, and waits until the first instances have settled. */

@@ -57,11 +57,10 @@ describe('the fault overlapping', () => {
     }
   });
 
-  it('kills a JVM in at least a tenth of the events of every batch, counting the drains of aimed faults', () => {
+  it('kills a JVM in at least a tenth of the events of every batch', () => {
     for (const events of batches.map((batch) => lanesOf(batch).flat())) {
       const kills = events.filter((event) => nameOf(event) === 'jvm kill');
-      const drains = events.filter(({ aim }) => aim !== undefined);
-      expect(kills.length).to.be.at.least((events.length + drains.length) / 10);
+      expect(kills.length).to.be.at.least(events.length / 10);
     }
   });
 

@@ -54,14 +54,13 @@ export const EVENT_KINDS = [
   ...JVM_SILENCES,
   ...OPERATIONS,
 ];
-export type EventKind = (typeof EVENT_KINDS)[number];
+type EventKind = (typeof EVENT_KINDS)[number];
 
 /**
- * An aimed fault starts a drain, and waits for a revocation in one group. It then strikes that group's
+ * An aimed fault drains an instance of one group, and waits for a revocation. It then strikes that group's
  * coordinator on the brokers, the owner of its shard, or the task's holder or receiver.
  */
 export type Aim = {
-  readonly operation: 'drainOnSigterm' | 'drainByCommand';
   /** The position of the group in its batch. */
   readonly group: number;
   readonly jvm: 'holder' | 'receiver';
@@ -100,19 +99,13 @@ export function generateLanes(chance: Chance): readonly Lane[] {
     generateLane(chance, () => chance.pick(HEADGATE_EVENTS), 30_000),
     generateLane(chance, pickJvmEvent, 40_000),
     generateLane(chance, pickJvmEvent, 80_000),
-    // The drains of the aimed faults take the other half of this lane's time.
-    generateLane(chance, pickOperation, 30_000, LANE_MS / 2),
+    generateLane(chance, pickOperation, 30_000),
   ];
 }
 
-function generateLane(
-  chance: Chance,
-  pick: (index: number) => EventKind,
-  gapMsMax: number,
-  laneMs = LANE_MS,
-): Lane {
+function generateLane(chance: Chance, pick: (index: number) => EventKind, gapMsMax: number): Lane {
   const lane: OverlappingEvent[] = [];
-  for (let plannedMs = 0; plannedMs < laneMs; ) {
+  for (let plannedMs = 0; plannedMs < LANE_MS; ) {
     const drawn = pick(lane.length);
     const aim = chance.percent(AIMED_PERCENT[drawn.part]) ? generateAim(chance) : undefined;
     const kind = aim === undefined ? drawn : aimedKind(drawn);
@@ -129,11 +122,9 @@ function generateLane(
   return lane;
 }
 
-/** Only the first three groups are sure to use the library, which drains on SIGTERM. The last one is too slow. */
+/** The last group of a batch is too slow to revoke a task in time. */
 function generateAim(chance: Chance): Aim {
-  const operation = chance.pick(['drainOnSigterm', 'drainByCommand'] as const);
-  const group = chance.between(0, operation === 'drainOnSigterm' ? 2 : 3);
-  return { operation, group, jvm: chance.pick(['holder', 'receiver'] as const) };
+  return { group: chance.between(0, 3), jvm: chance.pick(['holder', 'receiver'] as const) };
 }
 
 function aimedKind(kind: EventKind): EventKind {

@@ -73,15 +73,8 @@ export class Fleet implements Hosting {
     this.#faulty.delete(jvm);
   }
 
-  /**
-   * @param admin The admin address of a Headgate instance, which may be failing.
-   * @param hasTasks For an aimed fault, whether a JVM has tasks to revoke. One without a fault is then preferred.
-   */
-  async operate(
-    { action, choice }: Pick<OverlappingEvent<'operation'>, 'action' | 'choice'>,
-    admin: string,
-    hasTasks?: (jvm: string) => boolean,
-  ): Promise<void> {
+  /** @param admin The admin address of a Headgate instance, which may be failing. */
+  async operate({ action, choice }: OverlappingEvent<'operation'>, admin: string): Promise<void> {
     if (action === 'scaleOut') return (await this.#add()).start();
     if (action === 'rollout') {
       for (const old of [...this.#members]) {
@@ -90,11 +83,7 @@ export class Fleet implements Hosting {
       }
       return;
     }
-    const jvm = await this.#pick(
-      choice,
-      () => true,
-      (each) => hasTasks?.(each.name) === true && !this.#faulty.has(each),
-    );
+    const jvm = await this.#pick(choice, () => true);
     if (action === 'scaleIn') return this.#remove(jvm);
     this.#stopping = jvm;
     if (action === 'drainByCommand')
@@ -103,6 +92,18 @@ export class Fleet implements Hosting {
     await this.#downtimes.get(jvm);
     this.#stopping = undefined;
     await jvm.start();
+  }
+
+  /** Picks a running JVM, if possible one with tasks that has no fault and is not stopping. */
+  pickSteady(choice: number, hasTasks: (name: string) => boolean): Promise<Jvm> {
+    const isSteady = (jvm: Jvm): boolean =>
+      hasTasks(jvm.name) && !this.#faulty.has(jvm) && !this.isStopping(jvm);
+    return this.#pick(choice, () => true, isSteady);
+  }
+
+  /** Whether an operation is stopping a JVM, or has removed it. */
+  isStopping(jvm: Jvm): boolean {
+    return this.#stopping === jvm || !this.#members.includes(jvm);
   }
 
   /** Keeps the JVMs from learning that HAProxy has closed a connection, which then stays silent. */
@@ -139,7 +140,7 @@ export class Fleet implements Hosting {
   async #pick(
     choice: number,
     accepts: (jvm: Jvm) => boolean,
-    prefers: (jvm: Jvm) => boolean,
+    prefers: (jvm: Jvm) => boolean = () => true,
   ): Promise<Jvm> {
     const candidates = () => this.#created.filter((jvm) => jvm.isRunning && accepts(jvm));
     await this.#testbed.until(() => candidates().length > 0);

@@ -6,9 +6,8 @@ import type { KafkaCluster } from '../../../../test/support/kafka/cluster.ts';
 import { waitFor } from '../../../../test/support/wait-for.ts';
 import type { CaseRun } from '../case-run.ts';
 import type { Deployment } from '../headgate-faults.ts';
-import type { Revocation } from '../observation.ts';
 import { findBroker, strikeBroker } from './broker-events.ts';
-import { type Aim, type EventKind, type Lane, nameOf, type OverlappingEvent } from './events.ts';
+import { type Lane, nameOf, type OverlappingEvent } from './events.ts';
 import type { Fleet } from './fleet.ts';
 import { findHosts, strikeHeadgate, watchShard } from './headgate-events.ts';
 
@@ -16,6 +15,9 @@ import { findHosts, strikeHeadgate, watchShard } from './headgate-events.ts';
 const HEALTH_WAIT = { timeoutMs: 660_000, pause: () => sleep(2000) };
 /** An aimed fault that has seen no revocation for this long strikes all the same. */
 const AIM_MS_MAX = 30_000;
+const REQUEST_MS_MAX = 5000;
+/** This outlasts several faults of Headgate in a row. */
+const REQUEST_WAIT = { timeoutMs: 420_000, pause: () => sleep(1000) };
 
 export type Stage = {
   readonly cluster: KafkaCluster;
@@ -31,12 +33,11 @@ export type Stage = {
  */
 export async function runEvents(lanes: readonly Lane[], stage: Stage): Promise<void> {
   await stage.fleet.enter('events');
-  const runner = new EventRunner(stage);
   const results = await Promise.allSettled(
     lanes.map(async (lane) => {
       for (const event of lane) {
         await sleep(event.afterMs);
-        await runner.run(event).catch((cause: unknown) => {
+        await runEvent(event, stage).catch((cause: unknown) => {
           throw new Error(`The event "${nameOf(event)}" failed: ${errorMessage(cause)}`, { cause });
         });
       }
@@ -49,118 +50,108 @@ export async function runEvents(lanes: readonly Lane[], stage: Stage): Promise<v
 }
 
 type Fault = OverlappingEvent<'broker' | 'headgate' | 'jvm'>;
-type Operation = Pick<OverlappingEvent<'operation'>, 'action' | 'choice'>;
 /** Begins a fault whose subject is known, or follows from the names of the JVMs that it is aimed at. */
 type Strike = (jvms: readonly string[]) => Promise<void>;
 
-class EventRunner {
-  readonly #stage: Stage;
-  /** Settles when the last operation has ended. Operations run one at a time, whichever lane starts them. */
-  #operations: Promise<unknown> = Promise.resolve();
-
-  constructor(stage: Stage) {
-    this.#stage = stage;
-  }
-
-  async run(event: OverlappingEvent): Promise<void> {
-    if (event.part === 'operation') return this.#inTurn(() => this.#operate(event));
-    const { runs } = this.#stage;
-    const run = runs[(event.aim?.group ?? event.choice) % runs.length] as CaseRun;
-    if (event.aim !== undefined) return this.#runAimed(event, event.aim, run);
-    return (await this.#prepare(event, run))([]);
-  }
-
-  async #runAimed(event: Fault, aim: Aim, run: CaseRun): Promise<void> {
-    const { id } = run.spec;
-    let struck: Promise<void> | undefined;
-    await this.#inTurn(async () => {
-      const strike = await this.#prepare(event, run);
-      const aimed = nextRevocation(run);
-      struck = aimed.then((revocation) => {
-        const { name, tasks = [] } = revocation ?? {};
-        const receivers = tasks
-          .flatMap((task) => run.view.replicasOf(task))
-          .filter((other) => other !== name);
-        const names = aim.jvm === 'holder' ? [name ?? ''] : receivers;
-        return strike(names.map((each) => each.slice(id.length + 1)));
-      });
-      // A failure is reported below, and must not end the process as an unhandled rejection first.
-      struck.catch(() => {});
-      const hasTasks = (jvm: string): boolean => run.view.tasksOn(`${id}-${jvm}`).length > 0;
-      await Promise.all([
-        aimed,
-        this.#operate({ action: aim.operation, choice: event.choice }, hasTasks),
-      ]);
-    });
-    await struck;
-  }
-
-  /** Finds the broker or the Headgate instances to strike beforehand, because that can take seconds. */
-  async #prepare(event: Fault, run: CaseRun): Promise<Strike> {
-    const { cluster, deployment, fleet } = this.#stage;
-    const { id } = run.spec;
-    if (event.part === 'jvm')
-      return (jvms) => this.#noted(event, (begin) => fleet.strike(event, begin, jvms));
-    if (event.part === 'broker') {
-      const broker = await findBroker(cluster, event, id);
-      return () =>
-        this.#noted(event, (begin) => {
-          begin(`${broker}`);
-          return strikeBroker(cluster, event, broker);
-        });
-    }
-    const hosts = await findHosts(deployment.instances, event, id);
-    return () =>
-      this.#noted(event, async (begin) => {
-        const faultAt = begin(hosts.join());
-        const fault = strikeHeadgate(deployment, event, hosts, fleet);
-        if (event.aim && (await watchShard(deployment.instances, id, hosts.join(), fault)))
-          run.record({ type: 'shardMoved', at: Date.now(), faultAt });
-        await fault;
-      });
-  }
-
-  #operate({ action, choice }: Operation, hasTasks?: (jvm: string) => boolean): Promise<void> {
-    const { deployment, fleet } = this.#stage;
-    const { instances } = deployment;
-    return this.#noted({ part: 'operation', action }, (begin) => {
+async function runEvent(event: OverlappingEvent, stage: Stage): Promise<void> {
+  const { deployment, fleet, runs } = stage;
+  if (event.part === 'operation') {
+    return noted(event, runs, (begin) => {
       begin('');
-      const admin = instances.adminAddress(instances.hosts[0] ?? INSTANCE_HOSTS[0]);
-      return fleet.operate({ action, choice }, admin, hasTasks);
+      return fleet.operate(event, adminOf(deployment.instances));
     });
   }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const result = this.#operations.then(work);
-    this.#operations = result.catch(() => {});
-    return result;
-  }
-
-  /** Records the start and the end of an event in every run. `begin` returns the time of the start. */
-  async #noted(
-    event: EventKind & { readonly aim?: Aim },
-    work: (begin: (subject: string) => number) => Promise<void>,
-  ): Promise<void> {
-    const fields = { kind: nameOf(event), ...(event.aim && { isAimed: true }) };
-    let subject = '';
-    const note = (type: 'eventBegins' | 'eventEnds'): number => {
-      const at = Date.now();
-      for (const run of this.#stage.runs) run.record({ type, at, subject, ...fields });
-      return at;
-    };
-    await work((struck) => {
-      subject = struck;
-      return note('eventBegins');
-    });
-    note('eventEnds');
-  }
+  const run = runs[(event.aim?.group ?? event.choice) % runs.length] as CaseRun;
+  const strike = await prepare(event, run, stage);
+  return event.aim === undefined ? strike([]) : strikeInHandover(event, strike, run, stage);
 }
 
-async function nextRevocation(run: CaseRun): Promise<Revocation | undefined> {
-  const revocation = new Promise<Revocation>((resolve) => {
-    run.onRevocation = resolve;
+/** Drains one instance of a group, strikes at the group's next revocation, and then undoes the drain. */
+async function strikeInHandover(
+  { choice, aim }: Fault,
+  strike: Strike,
+  run: CaseRun,
+  { deployment, fleet }: Stage,
+): Promise<void> {
+  const { id } = run.spec;
+  const jvm = await fleet.pickSteady(
+    choice,
+    (name) => run.view.tasksOn(`${id}-${name}`).length > 0,
+  );
+  const request = (route: 'drain' | 'undrain'): Promise<boolean> =>
+    fetch(`http://${adminOf(deployment.instances)}/groups/${id}/${route}`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ clientIds: [`${id}-${jvm.name}`] }),
+      signal: AbortSignal.timeout(REQUEST_MS_MAX),
+    }).then(
+      // A refusal is final too: the instance may have gone, or no other one can take its tasks.
+      async (response) => (await response.text()) !== '' && response.status < 500,
+      () => false,
+    );
+  const aiming = AbortSignal.timeout(AIM_MS_MAX);
+  const revoked = run.nextRevocation(aiming);
+  const drained = waitFor(
+    'the drain',
+    async () => aiming.aborted || request('drain'),
+    REQUEST_WAIT,
+  );
+  const { name = '', tasks = [] } = (await revoked) ?? {};
+  const receivers = tasks.flatMap((task) => run.view.replicasOf(task));
+  const names = aim?.jvm === 'holder' ? [name] : receivers.filter((other) => other !== name);
+  await Promise.all([drained, strike(names.map((each) => each.slice(id.length + 1)))]);
+  // The drain of a JVM that an operation is stopping ends with that JVM.
+  const undo = async (): Promise<boolean> => fleet.isStopping(jvm) || request('undrain');
+  await waitFor(`the end of the drain of ${id}-${jvm.name}`, undo, REQUEST_WAIT);
+}
+
+/** Finds the broker or the Headgate instances to strike beforehand, because that can take seconds. */
+async function prepare(event: Fault, run: CaseRun, stage: Stage): Promise<Strike> {
+  const { cluster, deployment, fleet, runs } = stage;
+  const { id } = run.spec;
+  if (event.part === 'jvm')
+    return (jvms) => noted(event, runs, (begin) => fleet.strike(event, begin, jvms));
+  if (event.part === 'broker') {
+    const broker = await findBroker(cluster, event, id);
+    return () =>
+      noted(event, runs, (begin) => {
+        begin(`${broker}`);
+        return strikeBroker(cluster, event, broker);
+      });
+  }
+  const hosts = await findHosts(deployment.instances, event, id);
+  return () =>
+    noted(event, runs, async (begin) => {
+      const faultAt = begin(hosts.join());
+      const fault = strikeHeadgate(deployment, event, hosts, fleet);
+      if (event.aim && (await watchShard(deployment.instances, id, hosts.join(), fault)))
+        run.record({ type: 'shardMoved', at: Date.now(), faultAt });
+      await fault;
+    });
+}
+
+/** Records the start and the end of an event in every run. `begin` returns the time of the start. */
+async function noted(
+  event: OverlappingEvent,
+  runs: readonly CaseRun[],
+  work: (begin: (subject: string) => number) => Promise<void>,
+): Promise<void> {
+  const fields = { kind: nameOf(event), ...(event.aim && { isAimed: true }) };
+  let subject = '';
+  const note = (type: 'eventBegins' | 'eventEnds'): number => {
+    const at = Date.now();
+    for (const run of runs) run.record({ type, at, subject, ...fields });
+    return at;
+  };
+  await work((struck) => {
+    subject = struck;
+    return note('eventBegins');
   });
-  return Promise.race([revocation, sleep(AIM_MS_MAX, undefined, { ref: false })]);
+  note('eventEnds');
+}
+
+function adminOf(instances: InstanceSet): string {
+  return instances.adminAddress(instances.hosts[0] ?? INSTANCE_HOSTS[0]);
 }
 
 /** Waits until a group has no drain, and its verdict is Healthy. */
