@@ -1,11 +1,10 @@
 import { expect } from 'chai';
 import { SeededRandom } from '../support/seeded-random.ts';
-import { SILENT_NEWCOMER } from './budgets.ts';
+import { budgeted, SILENT_NEWCOMER } from './budgets.ts';
 import { explore } from './explore.ts';
 import { MUTANTS } from './mutants.ts';
 import { LATE_REPORT, PLANS, UPDATE_PLANS } from './plans.ts';
 import { renderTrace } from './render-trace.ts';
-import { searchSeed } from './search-seed.ts';
 import { walk } from './walks.ts';
 
 const UNBOUNDED = Number.POSITIVE_INFINITY;
@@ -39,7 +38,15 @@ describe('model check', () => {
   });
 
   it('counts a receiver whose death is hidden behind its delayed leave request', () => {
-    expect(searchSeed(912_100_191)).to.have.property('receiverFailed');
+    // No host fails here, so only the leave request can hide the death.
+    const setup = budgeted('a drain, a late leave and a kill', {
+      drain: 1,
+      leaveDelayed: 1,
+      kill: 1,
+    });
+    const { violation, excuses } = explore(setup, { depthMax: 12, statesMax: 1_000 });
+    expect(violation).to.equal(undefined);
+    expect(excuses).to.have.property('receiverFailed');
   });
 
   it('counts a stateless task that is revoked for a newcomer that has just failed', () => {
