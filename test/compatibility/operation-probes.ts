@@ -50,9 +50,14 @@ export const OPERATION_PROBES: Record<string, Probe> = {
             return history.length > 0;
           });
           // A task waits for a warm-up slot only after its changelog has been measured.
+          // A warm-up has a lag only after its member's next heartbeat.
           await drain.group.until('the plan of the drain', async () => {
             const { state, pending } = await get<GroupStateResponse>('/groups/g/state');
-            return state === 'Stable' && pending.staged.some(({ warming }) => warming === 'noRoom');
+            return (
+              state === 'Stable' &&
+              pending.staged.some(({ warming }) => warming === 'noRoom') &&
+              pending.staged.some(({ warming, lag }) => warming === 'warmup' && lag !== null)
+            );
           });
           const views = ['group', 'members', 'tasks', 'config', 'lag', 'machine-events'];
           const paths = ['/groups/g/state', '/groups/g/scaling', '/api/groups'];
