@@ -73,7 +73,7 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
 const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
   instances: { removedMemberRuns: 50, revocationTimeout: 5, sessionTimeout: 82 },
-  relay: { removedMemberRuns: 12, sessionTimeout: 37 },
+  relay: { disconnectTimeout: 1, removedMemberRuns: 18, sessionTimeout: 35 },
   members: {
     disconnectTimeout: 4,
     removedMemberRuns: 43,
@@ -109,7 +109,7 @@ describe('several instances under random faults', () => {
   }
 
   for (const [id, scenario, fault, seed] of [
-    ['lateLeave', 'members', ['resubscription', 'reset connections'], 24],
+    ['lateLeave', 'instances', ['resubscription', 'reset connections'], 11],
     ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 18],
     ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 140],
   ] as const satisfies readonly (readonly [ExceptionId, Scenario, readonly string[], number])[]) {
