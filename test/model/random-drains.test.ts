@@ -11,12 +11,11 @@ const SAMPLE = 40;
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
 const EXCUSE_BUDGET = {
   busyReceiver: 2,
-  crowdedReplica: 3,
   memberDown: 119,
   overtakenStandby: 3,
   reopenedStandby: 2,
   unreportedStandby: 2,
-  warmupTimeout: 8,
+  warmupTimeout: 4,
 };
 
 /** Each mutant replaces one expression under `machines/`, and names a drain that then never ends. */
