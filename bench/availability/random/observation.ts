@@ -117,7 +117,7 @@ export type Observation =
   | Rows
   | Revocation
   | EventStep
-  /** Another Headgate instance owns the group's shard, after the aimed fault that began at `faultAt`. */
+  /** Another Headgate instance owns the group's shard, after the fault of its owner that began at `faultAt`. */
   | { readonly type: 'shardMoved'; readonly at: number; readonly faultAt: number }
   /** The thread begins a record that takes this long. */
   | (OfThread & { readonly type: 'slowRecord'; readonly lengthMs: number })

@@ -75,6 +75,12 @@ describe('the fault overlapping', () => {
     expect(batches.flat().filter(({ closeMs = 0 }) => closeMs >= 1500).length).to.be.above(50);
   });
 
+  it('lets a fault that is aimed at the owner of a shard outlast the failover', () => {
+    const events = batches.flatMap((batch) => lanesOf(batch).flat());
+    const aimed = events.filter(({ part, aim }) => part === 'headgate' && aim !== undefined);
+    expect(Math.min(...aimed.map(({ lengthMs }) => lengthMs))).to.equal(20_000);
+  });
+
   it('keeps three or four JVMs, also during a rollout', () => {
     for (const lanes of batches.map(lanesOf)) {
       let jvms = 3;

@@ -19,7 +19,9 @@ const LENGTH_RANGES_MS = [
 const RECOVERY_MS = 15_000;
 const DRAIN_MS = 40_000;
 /** A quarter of all faults are aimed, and most often those that can move a shard. */
-const AIMED_PERCENT = { broker: 20, headgate: 45, jvm: 18, operation: 0 } as const;
+const AIMED_PERCENT = { broker: 13, headgate: 60, jvm: 13, operation: 0 } as const;
+/** A fault that is aimed at the owner of a shard outlasts the failover, so that the shard moves. */
+const AIMED_AT_OWNER_MS_MIN = 20_000;
 /** In the lanes of the JVMs, the first event is a kill, and so is every third one after it. */
 const KILL_PERIOD = 3;
 
@@ -110,7 +112,8 @@ function generateLane(chance: Chance, pick: (index: number) => EventKind, gapMsM
     const aim = chance.percent(AIMED_PERCENT[drawn.part]) ? generateAim(chance) : undefined;
     const kind = aim === undefined ? drawn : aimedKind(drawn);
     const [minMs, maxMs] = chance.pick(LENGTH_RANGES_MS);
-    const drawnMs = chance.between(minMs, maxMs);
+    const floorMs = aim !== undefined && kind.part === 'headgate' ? AIMED_AT_OWNER_MS_MIN : 0;
+    const drawnMs = Math.max(chance.between(minMs, maxMs), floorMs);
     // A freeze stops every group of its JVM, including the one that must keep its session.
     const isLimited = kind.part === 'jvm' && kind.action === 'freeze';
     const lengthMs = isLimited ? Math.min(drawnMs, SHORT_SILENCE_MS_MAX) : drawnMs;

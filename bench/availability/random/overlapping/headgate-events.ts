@@ -24,25 +24,46 @@ export async function findHosts(
   return [(await waitFor(`the owner of ${groupId}`, locate, WAIT)).owner];
 }
 
-/** Returns whether an instance other than `owner` is seen to serve a group's shard before a fault has ended. */
-export async function watchShard(
+/**
+ * Runs a fault of one instance, and reports each group whose shard that instance served at the start
+ * and another one is seen to serve before the end.
+ */
+export async function watchShards(
   instances: InstanceSet,
-  groupId: string,
-  owner: string,
-  fault: Promise<unknown>,
-): Promise<boolean> {
+  struck: string,
+  groupIds: readonly string[],
+  strike: () => Promise<void>,
+  onMove: (groupId: string) => void,
+): Promise<void> {
+  const witness = INSTANCE_HOSTS.find((host) => host !== struck) ?? struck;
+  const before = await readOwners(instances.adminAddress(witness), groupIds);
+  const pending = new Set(groupIds.filter((id) => before.get(id) === struck));
+  const fault = strike();
   const ended = Promise.allSettled([fault]);
-  const url = `http://${instances.adminAddress(INSTANCE_HOSTS.find((host) => host !== owner) ?? owner)}/instances`;
-  const hasMoved = async (): Promise<boolean> => {
-    const response = await fetch(url, { signal: AbortSignal.timeout(WATCH_INTERVAL_MS) });
-    const view = (await response.json()) as InstancesResponse;
-    const shard = shardOf(groupId, view.shards.length);
+  while (pending.size > 0 && !(await Promise.race([ended, sleep(WATCH_INTERVAL_MS)]))) {
+    for (const [id, owner] of await readOwners(instances.adminAddress(witness), groupIds))
+      if (owner !== struck && pending.delete(id)) onMove(id);
+  }
+  await fault;
+}
+
+/** Returns the host that serves each group's shard. A group is missing if none does, or if the request fails. */
+async function readOwners(
+  admin: string,
+  groupIds: readonly string[],
+): Promise<Map<string, string>> {
+  const signal = AbortSignal.timeout(WATCH_INTERVAL_MS);
+  const view = await fetch(`http://${admin}/instances`, { signal })
+    .then((response) => (response.ok ? (response.json() as Promise<InstancesResponse>) : undefined))
+    .catch(() => undefined);
+  const owners = new Map<string, string>();
+  if (view === undefined) return owners;
+  for (const id of groupIds) {
+    const shard = shardOf(id, view.shards.length);
     const host = view.instances.find(({ shards }) => shards.includes(shard))?.peerAddress;
-    return host?.startsWith(`${owner}:`) === false && view.shards[shard]?.state === 'active';
-  };
-  while ((await Promise.race([ended, sleep(WATCH_INTERVAL_MS)])) === undefined)
-    if (await hasMoved().catch(() => false)) return true;
-  return false;
+    if (host && view.shards[shard]?.state === 'active') owners.set(id, host.split(':')[0] ?? '');
+  }
+  return owners;
 }
 
 /** Resolves when all instances serve their shards again. */

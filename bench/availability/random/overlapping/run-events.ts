@@ -9,7 +9,7 @@ import type { Deployment } from '../headgate-faults.ts';
 import { findBroker, strikeBroker } from './broker-events.ts';
 import { type Lane, nameOf, type OverlappingEvent } from './events.ts';
 import type { Fleet } from './fleet.ts';
-import { findHosts, strikeHeadgate, watchShard } from './headgate-events.ts';
+import { findHosts, strikeHeadgate, watchShards } from './headgate-events.ts';
 
 /** The diagnosis remembers a failing instance for ten minutes. */
 const HEALTH_WAIT = { timeoutMs: 660_000, pause: () => sleep(2000) };
@@ -121,12 +121,17 @@ async function prepare(event: Fault, run: CaseRun, stage: Stage): Promise<Strike
   }
   const hosts = await findHosts(deployment.instances, event, id);
   return () =>
-    noted(event, runs, async (begin) => {
-      const faultAt = begin(hosts.join());
-      const fault = strikeHeadgate(deployment, event, hosts, fleet);
-      if (event.aim && (await watchShard(deployment.instances, id, hosts.join(), fault)))
-        run.record({ type: 'shardMoved', at: Date.now(), faultAt });
-      await fault;
+    noted(event, runs, (begin) => {
+      let faultAt = 0;
+      const strike = (): Promise<void> => {
+        faultAt = begin(hosts.join());
+        return strikeHeadgate(deployment, event, hosts, fleet);
+      };
+      if (event.target === 'all') return strike();
+      const byId = new Map(runs.map((each) => [each.spec.id, each]));
+      return watchShards(deployment.instances, hosts.join(), [...byId.keys()], strike, (moved) =>
+        byId.get(moved)?.record({ type: 'shardMoved', at: Date.now(), faultAt }),
+      );
     });
 }
 
