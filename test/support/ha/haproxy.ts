@@ -4,7 +4,7 @@ import { delimiter, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { projectRoot } from '../oracle.ts';
 
-const PATH = [process.env['PATH'], '/usr/sbin'].join(delimiter);
+export const HAPROXY_ENVIRONMENT = { PATH: [process.env['PATH'], '/usr/sbin'].join(delimiter) };
 
 export type Haproxy = {
   readonly log: readonly string[];
@@ -15,7 +15,7 @@ export type Haproxy = {
 
 /** Returns why HAProxy cannot run on this machine, or undefined if it can. */
 export function haproxySkipReason(): string | undefined {
-  return spawnSync('haproxy', ['-v'], { env: { PATH } }).status === 0
+  return spawnSync('haproxy', ['-v'], { env: HAPROXY_ENVIRONMENT }).status === 0
     ? undefined
     : 'haproxy was not found';
 }
@@ -44,7 +44,7 @@ export function startHaproxy(
 export function runHaproxy(example: string, variables: Readonly<Record<string, string>>): Haproxy {
   const file = resolve(projectRoot, 'docs/examples/deployment', example);
   const child = spawn('haproxy', ['-db', '-f', file], {
-    env: { PATH, ...variables },
+    env: { ...HAPROXY_ENVIRONMENT, ...variables },
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   const log: string[] = [];
