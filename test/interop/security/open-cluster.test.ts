@@ -128,4 +128,47 @@ describe('a cluster that allows everyone by default', function () {
     const failure = await waitFor('its failure', () => bystander.events('uncaught')[0], WAIT);
     expect(JSON.stringify(failure)).to.match(/(Group|Topic)AuthorizationException/);
   });
+
+  describe("when another principal has a wildcard for topics, beside Headgate's", () => {
+    async function kafkaAcls(...args: readonly string[]): Promise<string> {
+      const admin = ['--command-config', secure.clientConfig('admin')];
+      const server = ['--bootstrap-server', secure.secureBootstrap];
+      const { code, output } = await tools.run('kafka-acls', [...server, ...admin, ...args]);
+      expect(code, output).to.equal(0);
+      return output;
+    }
+
+    async function principalsOnWildcard(type: string): Promise<string[]> {
+      const listed = await kafkaAcls('--list', `--${type}`, '*');
+      return [...new Set(listed.match(/(?<=principal=User:)\w+/g))].sort();
+    }
+
+    async function deleteWildcard(type: string, operation: string): Promise<void> {
+      const acl = ['--allow-principal', 'User:headgate', '--operation', operation];
+      await kafkaAcls('--remove', '--force', ...acl, `--${type}`, '*');
+      const isDeleted = async () => !(await principalsOnWildcard(type)).includes('headgate');
+      await waitFor('the deletion', isDeleted, WAIT);
+    }
+
+    before(() => secure.addAcls('alice', [['ALL', 'TOPIC', '*']]));
+
+    it("runs a new application after the changelog's step, which deletes only the wildcard for groups", async () => {
+      expect(await principalsOnWildcard('topic')).to.deep.equal(['alice', 'headgate']);
+      expect(await principalsOnWildcard('group')).to.deep.equal(['headgate']);
+      await deleteWildcard('group', 'Read');
+      const app = applicationOf('alice', 'refunds', EXACTLY_ONCE);
+      await app.run('a');
+      await app.expectExactOutput();
+      await app.stop();
+    });
+
+    it('is locked out if its wildcard for topics is deleted too', async () => {
+      await deleteWildcard('topic', 'Describe');
+      const app = applicationOf('alice', 'invoices', EXACTLY_ONCE);
+      await app.createTopics();
+      await app.start('a');
+      const failure = await waitFor('its failure', () => app.events('uncaught')[0], WAIT);
+      expect(JSON.stringify(failure)).to.contain('TopicAuthorizationException');
+    });
+  });
 });
