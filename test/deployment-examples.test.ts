@@ -12,6 +12,7 @@ import { projectRoot } from './support/oracle.ts';
 import { inTemporaryFolder } from './support/temporary-folder.ts';
 
 const SECRET = '0123456789abcdef0123456789abcdef';
+const STATEFUL_SETS = ['direct-statefulset.yaml', 'static-application.yaml'];
 
 const pathOf = (name: string) => join(projectRoot, 'docs/examples/deployment', name);
 const read = (name: string) => readFileSync(pathOf(name), 'utf8');
@@ -88,7 +89,7 @@ describe('the deployment examples', () => {
     }
   });
 
-  for (const file of ['application.yaml', 'direct-application.yaml', 'static-application.yaml']) {
+  for (const file of ['application.yaml', 'direct-application.yaml', ...STATEFUL_SETS]) {
     it(`prefer to spread the pods of ${file} over the nodes`, () => {
       const { metadata, spec } = parse(read(file).split('---')[0] ?? '').spec.template;
       expect(spec.topologySpreadConstraints).to.containSubset([
@@ -97,6 +98,17 @@ describe('the deployment examples', () => {
           whenUnsatisfiable: 'ScheduleAnyway',
           labelSelector: { matchLabels: metadata.labels },
         },
+      ]);
+    });
+  }
+
+  for (const file of STATEFUL_SETS) {
+    it(`start and stop the pods of ${file} together, keep their volumes, and discard old copies`, () => {
+      const { spec } = parse(read(file).split('---')[0] ?? '');
+      expect(spec.podManagementPolicy).to.equal('Parallel');
+      expect(spec).not.to.have.property('persistentVolumeClaimRetentionPolicy');
+      expect(read(file).match(/state\.cleanup\S*=.*/g)).to.deep.equal([
+        `state.cleanup.dir.max.age.ms=${6 * 3_600_000}`,
       ]);
     });
   }
@@ -110,6 +122,13 @@ describe('the deployment examples', () => {
     it('fit the drain and close() into the grace period in direct mode', () => {
       expect(code).to.contain('"DRAIN_SECONDS"');
       expect(DIRECT_EXAMPLE.drainTimeoutS + closeS).to.be.below(DIRECT_EXAMPLE.gracePeriodS);
+    });
+
+    it('fit the drain and close() into the grace period of the StatefulSet', () => {
+      const manifest = read('direct-statefulset.yaml');
+      expect(numberIn(manifest, /DRAIN_SECONDS\n +value: "(\d+)"/) + closeS).to.be.below(
+        numberIn(manifest, /terminationGracePeriodSeconds: (\d+)/),
+      );
     });
 
     it('fit the stop hook, its last request and close() into the grace period', () => {

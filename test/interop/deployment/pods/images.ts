@@ -11,6 +11,7 @@ const HEADGATE = `registry.example.com/headgate:${VERSION}`;
 const ORDERS = 'registry.example.com/orders:1.0.0';
 const PAYMENTS = 'registry.example.com/payments:1.0.0';
 const INVENTORY = 'registry.example.com/inventory:1.0.0';
+const LEDGER = 'registry.example.com/ledger:1.0.0';
 
 const DOCKERFILE = `FROM localhost/java:latest
 COPY app /app
@@ -35,5 +36,5 @@ export async function loadImages(cluster: Cluster): Promise<void> {
     cluster.script('build', ORDERS, context),
   ]);
   await cluster.script('load', HEADGATE, ORDERS);
-  await cluster.shell(`ctr images tag ${ORDERS} ${PAYMENTS} ${INVENTORY}`);
+  await cluster.shell(`ctr images tag ${ORDERS} ${PAYMENTS} ${INVENTORY} ${LEDGER}`);
 }

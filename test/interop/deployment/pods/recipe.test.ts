@@ -5,15 +5,19 @@ import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { createAuthority } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { Progress } from './progress.ts';
-import { commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
+import {
+  commandsOf,
+  evictPod,
+  FILLED_OFFSET,
+  LARGE_STATE,
+  requireCluster,
+  startWithBroker,
+} from './set-up.ts';
 
 const APP = 'payments';
 const MANIFEST = 'docs/examples/deployment/direct-application.yaml';
 const GROUPS = 'kubectl exec deployment/headgate -- headgate groups';
-/** PodApplication.java has written a task's large state by this input offset. */
-const FILLED_OFFSET = 50;
 /** These are `sed` commands for the manifest. */
-const LARGE_STATE = 's/^ *env:$/&\\n            - { name: LARGE_STATE, value: "true" }/';
 const TWO_THREADS = 's/^\\( *\\)application.id=.*/&\\n\\1num.stream.threads=2/';
 const SINGLE_REPLICA_WITH_SLEEP = [
   's/replicas: 3/replicas: 1/',

@@ -9,6 +9,29 @@ import { waitFor } from '../../../support/wait-for.ts';
 import { loadImages, PODS_FOLDER } from './images.ts';
 import type { Progress } from './progress.ts';
 
+/** The cluster's `/var/lib` is private, and is deleted with it. */
+export const VOLUMES_FOLDER = '/var/lib/volumes';
+/** This is a `sed` command for an application's manifest. */
+export const LARGE_STATE = 's/^ *env:$/&\\n            - { name: LARGE_STATE, value: "true" }/';
+/** PodApplication.java has written a task's large state by this input offset. */
+export const FILLED_OFFSET = 50;
+
+/** Creates volumes for a StatefulSet's claims, because the cluster has no provisioner. */
+export async function createVolumes(cluster: Cluster, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    const path = `${VOLUMES_FOLDER}/${name}`;
+    const spec = {
+      capacity: { storage: '10Gi' },
+      accessModes: ['ReadWriteOnce'],
+      hostPath: { path },
+    };
+    const volume = { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name }, spec };
+    await cluster.shell(
+      `install -d -o 1000 ${path}; kubectl apply -f - <<<'${JSON.stringify(volume)}'`,
+    );
+  }
+}
+
 /** Returns the one block of commands on this page of the manual that contains the text. */
 export function commandsOf(page: string, text: string): string {
   const content = readFileSync(join(projectRoot, `docs/${page}.md`), 'utf8');

@@ -8,24 +8,12 @@ import { projectRoot } from '../../../support/oracle.ts';
 import { createAuthority } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { Progress } from './progress.ts';
-import { commandsOf, requireCluster, startWithBroker } from './set-up.ts';
+import { commandsOf, createVolumes, requireCluster, startWithBroker } from './set-up.ts';
 
 const APP = 'inventory';
 const MANIFEST = 'docs/examples/deployment/static-application.yaml';
 const PODS = [0, 1, 2].map((ordinal) => `${APP}-${ordinal}`);
 const IN_HEADGATE = 'kubectl exec deployment/headgate --';
-
-/** The cluster has no provisioner. Its `/var/lib` is private, and is deleted with it. */
-function createVolume(name: string): string {
-  const path = `/var/lib/volumes/${name}`;
-  const spec = {
-    capacity: { storage: '10Gi' },
-    accessModes: ['ReadWriteOnce'],
-    hostPath: { path },
-  };
-  const volume = { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name }, spec };
-  return `install -d -o 1000 ${path}; kubectl apply -f - <<<'${JSON.stringify(volume)}'`;
-}
 
 extendedSuite('the StatefulSet of static members on a Kubernetes cluster', function () {
   this.timeout(900_000);
@@ -38,7 +26,7 @@ extendedSuite('the StatefulSet of static members on a Kubernetes cluster', funct
     progress = new Progress(cluster.logs);
     await startWithBroker(cluster, progress, createAuthority(), [APP]);
     await cluster.shell(commandsOf('deployment', 'helm install'));
-    await cluster.shell(PODS.map(createVolume).join('\n'));
+    await createVolumes(cluster, PODS);
   });
 
   after(() => cluster?.stop());
