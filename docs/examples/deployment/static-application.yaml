@@ -58,7 +58,8 @@ spec:
                 # This keeps a task and its standby on different nodes.
                 client.tag.node=$(NODE_IP)
                 state.dir=/var/lib/streams/state
-                # An old copy would bring deleted rows back. See docs/examples/deployment/README.md#old-volumes.
+                # An old copy would bring deleted rows back. In return, a kill after six hours deletes the
+                # state, including any store without a changelog. See docs/examples/deployment/README.md#old-volumes.
                 state.cleanup.dir.max.age.ms=21600000
                 bootstrap.servers=headgate:9092
                 group.protocol=streams

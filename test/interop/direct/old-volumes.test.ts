@@ -79,7 +79,8 @@ describe('an instance that keeps its disk', function () {
     // The broker compacts only closed segments, so the table must keep changing.
     const isCompacted = async () => {
       await write(table, KEPT);
-      return !(await storedKeys()).some(isDeleted);
+      const keys = await storedKeys();
+      return keys.length === KEPT.keys && !keys.some(isDeleted);
     };
     await waitFor('the removal of the tombstones', isCompacted, WAIT);
     await startB();

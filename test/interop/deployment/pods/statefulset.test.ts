@@ -109,7 +109,7 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     expect(Math.max(...peaks.values())).to.be.at.least((2 * TASKS) / 3);
   });
 
-  it('scales to zero within 20 s, and starts again without restoring a task from offset 0', async () => {
+  async function stopAndStart(): Promise<void> {
     const stopMs = Date.now();
     await scale(0);
     const startMs = Date.now();
@@ -120,7 +120,12 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     const restorations = progress.events('restore', startMs);
     expect(restorations).not.to.be.empty;
     expect(restorations.filter(({ offset }) => offset === 0)).to.deep.equal([]);
-  });
+  }
+
+  it(
+    'scales to zero within 20 s, and starts again without restoring a task from offset 0',
+    stopAndStart,
+  );
 
   it('changes its policy without replacing a pod or a claim, and keeps its replicas', async () => {
     const columns = 'custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp';
@@ -144,9 +149,13 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     await balanced(3);
   });
 
+  it('stops and starts in the same way while each volume has only its own share', stopAndStart);
+
   it('stops a faulty version at once, and rolls back with exact output', async () => {
     await cluster.shell(`kubectl set env ${SET} DRAIN_SECONDS=faulty`);
-    await sleep(5_000);
+    const hasFailed = () =>
+      cluster.logs.read().some(({ text }) => text.includes('NumberFormatException'));
+    await waitFor('a pod that fails', hasFailed, progress.waiting(APP));
     const commands = commandsOf(PAGE, 'kubectl rollout undo');
     await cluster.shell(commands.replaceAll('deployment/payments', SET).replace('payments', APP));
     await balanced(3);
@@ -154,8 +163,14 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
 
   it('does not scale to zero within 20 s under OrderedReady', async () => {
     await setPolicy('OrderedReady');
+    // The controller would otherwise wait for minReadySeconds before it stops a pod.
+    await cluster.shell(
+      `kubectl wait ${SET} --for='jsonpath={.status.availableReplicas}=3' --timeout=2m`,
+    );
+    const stopMs = Date.now();
     await cluster.shell(`kubectl scale ${SET} --replicas=0`);
     await sleep(STOP_MS_MAX);
+    expect(progress.events('restore', stopMs), 'the warm-ups of a drain').not.to.be.empty;
     expect(await cluster.pods(APP)).not.to.be.empty;
   });
 });
