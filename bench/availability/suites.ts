@@ -1,4 +1,4 @@
-// The cases of the published tables. Rows with the same workload share Kafka's groups.
+// The cases of each suite. Rows with the same workload share Kafka's groups.
 
 import { LAST_RELEASE } from '../../test/support/released-build.ts';
 import { OPTIONAL_STANDBY, SHORT_HANDOVERS } from './case.ts';
