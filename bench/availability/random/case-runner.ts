@@ -236,8 +236,10 @@ export class CaseRunner {
   }
 
   async #finish(run: CaseRun, error: string | undefined, voidReason?: string): Promise<CaseResult> {
-    const { spec, observations } = run;
+    const { spec } = run;
     const journalError = await this.#recordRemovals(run).catch(errorMessage);
+    // The run records more until it is torn down, and the summary must count only what was judged.
+    const observations = [...run.observations];
     const verdict = judge(spec, observations);
     const failures = [error, journalError].flatMap((text) => text ?? []);
     const violations = [...verdict.violations, ...failures];

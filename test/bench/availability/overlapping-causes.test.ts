@@ -65,6 +65,20 @@ describe('the causes that the judge of overlapping events requires', () => {
     expect(violationsOf([cut, removal, takeover, lost, rejoined])).to.equal('');
   });
 
+  it('ends a removal when its member, which never saw the response to its first join, has joined', () => {
+    const rejoined: Observation[] = [
+      ...handover,
+      { type: 'membership', state: 'JOINING', ...on('a', 9.8) },
+      cut,
+      removal,
+      { type: 'membership', state: 'RECONCILING', ...on('a', 31) },
+      { type: 'open', task: '0_0', ...on('a', 40) },
+    ];
+    const revoked: Observation = { type: 'close', task: '0_0', cause: 'revoked', ...on('b', 39) };
+    expect(violationsOf([...rejoined, revoked, ...oldValues(290)])).to.equal('');
+    expect(violationsOf(rejoined)).to.contain('b-1 and a-1 run task 0_0');
+  });
+
   it('rejects a removal at a takeover timeout that the group does not have', () => {
     const silence: Observation = { type: 'silentRemoval', memberIds: ['m-a'], ...on('a', 14) };
     expect(violationsOf([cut, removal], STRICT)).to.contain('which its group does not have');

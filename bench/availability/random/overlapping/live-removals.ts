@@ -55,19 +55,21 @@ export function findLiveRemoval(
     );
 }
 
-/** Returns the removal of an instance that is still running at a time, and has not begun to rejoin. */
+/**
+ * Returns the removal of an instance that is still running at a time, and has not begun to rejoin.
+ * A client that is removed while it waits for the response to its join repeats that join without
+ * logging it, so a join counts from its end.
+ */
 export function findUnnoticedRemoval(
   name: string,
   at: number,
   events: readonly Observation[],
 ): Removal | undefined {
-  const join = events.findLast(
-    (event) =>
-      event.type === 'membership' &&
-      event.name === name &&
-      event.state === 'JOINING' &&
-      event.at <= at,
-  );
+  const states = events
+    .filter((event) => event.type === 'membership')
+    .filter((event) => event.name === name && event.at <= at);
+  const index = states.findLastIndex(({ state }) => state === 'JOINING');
+  const join = index < 0 ? undefined : (states[index + 1] ?? states[index]);
   return findLiveRemoval(name, join?.at ?? 0, at, events);
 }
 
