@@ -4,7 +4,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
+import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -54,6 +54,12 @@ describe('haproxy.cfg in master mode', function () {
     log = '';
     trigger();
     await waitFor('HAProxy to load', () => log.includes('Loading success'), { details: () => log });
+    // The master ignores a reload until it has entered its event loop.
+    await waitFor('the master to handle SIGUSR2', () => {
+      const status = readFileSync(`/proc/${master?.pid}/status`, 'utf8');
+      const caught = BigInt(`0x${/^SigCgt:\s+(\w+)/m.exec(status)?.[1]}`);
+      return (caught >> BigInt(constants.signals.SIGUSR2 - 1)) % 2n === 1n;
+    });
   }
 
   const systemctl = {
