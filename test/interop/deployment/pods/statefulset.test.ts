@@ -137,7 +137,7 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     await setPolicy('Parallel');
     await balanced(2);
     const fields = "'jsonpath={.spec.podManagementPolicy} {.status.readyReplicas}'";
-    expect(await cluster.shell(`kubectl get ${SET} -o ${fields}`)).to.equal('Parallel 2');
+    expect(await cluster.shell(`kubectl get ${SET} -o ${fields}`)).to.equal('Parallel 2\n');
     expect(await identities()).to.equal(before);
   });
 
