@@ -77,6 +77,7 @@ export const EXCEPTIONS = {
   grownStore: knownGap(4, 'stores that have grown since they were measured'),
   uncommittedTableInput: knownGap(4, "a table's uncommitted input"),
   emptyChangelogWipe: knownGap(4, 'exactly-once with an empty changelog'),
+  emptyReplicaWipe: gapWithoutAction([], 'is closed before it has read a record'),
   unreportedRestorationEnd: {
     section: 'internals/protocol.md#tasks-that-are-not-processing',
     quote: 'a restoration that ends just after that report is repeated on the receiver',
