@@ -22,6 +22,8 @@ const MANIFEST = 'docs/examples/deployment/direct-statefulset.yaml';
 const PAGE = 'examples/deployment/README';
 const TASKS = 6;
 const STOP_MS_MAX = 20_000;
+/** PodApplication.java needs this long to restore one task from offset 0. */
+const RESTORATION_MS = 33_000;
 
 extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large state', function () {
   this.timeout(900_000);
@@ -109,7 +111,8 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     expect(Math.max(...peaks.values())).to.be.at.least((2 * TASKS) / 3);
   });
 
-  async function stopAndStart(): Promise<void> {
+  /** Returns the restorations that follow the start. */
+  async function stopAndStart() {
     const stopMs = Date.now();
     await scale(0);
     const startMs = Date.now();
@@ -118,14 +121,22 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     await scale(3);
     await balanced(3);
     const restorations = progress.events('restore', startMs);
-    expect(restorations).not.to.be.empty;
-    expect(restorations.filter(({ offset }) => offset === 0)).to.deep.equal([]);
+    const fromCopies = restorations.filter(({ offset }) => offset > 0);
+    expect(new Set(fromCopies.map(({ partition }) => partition)).size).to.equal(TASKS);
+    const startedMs = progress.events('start', startMs).at(-1)?.atMs ?? Number.NaN;
+    const outputs = progress.events('output', startedMs);
+    const firstOutputs = outputs.filter(
+      (output) => output === outputs.find(({ key }) => key === output.key),
+    );
+    const resumeMs = Math.max(...firstOutputs.map(({ atMs }) => atMs)) - startedMs;
+    const fromZero = restorations.length - fromCopies.length;
+    console.log(`      all tasks ran after ${resumeMs} ms; restorations from 0: ${fromZero}`);
+    expect(resumeMs).to.be.below(RESTORATION_MS);
+    return restorations;
   }
 
-  it(
-    'scales to zero within 20 s, and starts again without restoring a task from offset 0',
-    stopAndStart,
-  );
+  // While volumes have extra copies, the assignor can give a task to the one pod without a copy.
+  it('scales to zero within 20 s, and resumes every task from a copy', stopAndStart);
 
   it('changes its policy without replacing a pod or a claim, and keeps its replicas', async () => {
     const columns = 'custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp';
@@ -149,7 +160,10 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     await balanced(3);
   });
 
-  it('stops and starts in the same way while each volume has only its own share', stopAndStart);
+  it('restores no task from offset 0 after a stop while each volume has only its own share', async () => {
+    const restorations = await stopAndStart();
+    expect(restorations.filter(({ offset }) => offset === 0)).to.deep.equal([]);
+  });
 
   it('stops a faulty version at once, and rolls back with exact output', async () => {
     await cluster.shell(`kubectl set env ${SET} DRAIN_SECONDS=faulty`);
