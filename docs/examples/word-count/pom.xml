@@ -21,7 +21,7 @@
     <dependency>
       <groupId>io.headgate</groupId>
       <artifactId>headgate-streams</artifactId>
-      <version>0.9.1</version>
+      <version>0.9.2</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
