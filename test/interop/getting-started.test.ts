@@ -16,14 +16,25 @@ const [page = ''] = readFileSync(join(projectRoot, 'docs/getting-started.md'), '
   '\n## Try your own',
 );
 
+/** A pause, a duration or a number. A pause is not known until Headgate has seen its tasks run. */
+const FIGURE = /(at least |under )?[\d.]+ (observed )?(task-|m)?s\b|Not known yet|\d+/g;
+
+/** Returns each line without its figures and padding, which differ between runs. */
+const wordsByLine = (text: string): string[] =>
+  text
+    .trim()
+    .split('\n')
+    .map((line) => line.replaceAll(FIGURE, '#').replaceAll(/\s+/g, ' ').trim());
+
 describe('docs/getting-started.md', function () {
   this.timeout(RUN_TIMEOUT_MS);
   const steps = codeBlocks(page, 'sh');
-  // Two read-only steps before the drain collect output that does not depend on wording.
+  // Read-only steps before the drain collect the whole journal and the moved tasks.
   steps.splice(
     steps.findIndex((step) => step.includes('groups drain')),
     0,
     'headgate groups why word-count --json\n',
+    'headgate groups why word-count --steps\n',
     "grep 'Active tasks' quickstart-data/second.log | tail -n 1\n",
   );
   steps.splice(-1, 0, 'cat quickstart-data/second.log\n');
@@ -54,12 +65,18 @@ describe('docs/getting-started.md', function () {
       .filter(({ role, from, to }) => role === 'active' && from === first && to === second);
     expect(moves.flatMap(({ tasks }) => tasks)).to.have.members(movedTasks());
     for (const { said } of moves) expect(said).to.include(first).and.include(second);
-    for (const task of movedTasks()) expect(outputOf('--steps')).to.include(task);
+    for (const task of movedTasks()) expect(outputOf('word-count --steps')).to.include(task);
     expect(outputOf('groups why')).to.match(/^STARTED .* joined the group/s);
   });
 
+  for (const [index, command] of ['groups why', '--task', 'groups drain'].entries())
+    it(`prints the words that the page shows for ${command}`, () => {
+      const shown = codeBlocks(page, 'text')[index + 1] ?? expect.fail('The page has no output');
+      expect(wordsByLine(outputOf(command))).to.include.members(wordsByLine(shown));
+    });
+
   it('leaves all tasks with the first instance after the drain', () => {
-    expect(outputOf('groups drain')).to.include('0_0 0_1 1_0 1_1');
+    expect(outputOf('kill "$second_pid"')).to.include('0_0 0_1 1_0 1_1');
   });
 
   it('stops an instance without a warning about a drain', () => {
