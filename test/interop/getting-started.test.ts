@@ -28,7 +28,8 @@ const wordsByLine = (text: string): string[] =>
 
 describe('docs/getting-started.md', function () {
   this.timeout(RUN_TIMEOUT_MS);
-  const steps = codeBlocks(page, 'sh');
+  // A drain reports its progress on standard error.
+  const steps = codeBlocks(page, 'sh').map((step) => step.replace(/groups drain.*/, '$& 2>&1'));
   // Read-only steps before the drain collect the whole journal and the moved tasks.
   steps.splice(
     steps.findIndex((step) => step.includes('groups drain')),
