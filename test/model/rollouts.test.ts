@@ -6,7 +6,8 @@ import { type Reached, walkRollout } from './rollouts.ts';
 import { importMutated, RETURN_MUTANTS, RULE_MUTANTS } from './update-mutants.ts';
 
 const WALK_SEEDS = 15;
-const MUTANT_SEEDS = Array.from({ length: 100 }, (_, index) => index + 1);
+/** The search ends at the first failure. About one walk in 250 shows the rarest mutant. */
+const MUTANT_SEEDS = Array.from({ length: 2_000 }, (_, index) => index + 1);
 const EVENTS = [
   'an update',
   'an update that reuses a withdrawn epoch',
