@@ -72,6 +72,11 @@ describe('random drains in the placement model', () => {
     expect(runRandomDrain(66, row).drainSeconds).to.equal(Number.POSITIVE_INFINITY);
   });
 
+  it('do not fail a drain that outlasts its time while the replacement of its last standby gains', () => {
+    const row = parseInputs('4 0 2 1 35000 unequal disk 1 30 30 failure');
+    expect(runRandomDrain(170, row).drainSeconds).to.equal(Number.POSITIVE_INFINITY);
+  });
+
   for (const { fault, edit, row, seed } of STALLING_MUTANTS) {
     it(`stall, and name the row and the seed, if ${fault}`, async () => {
       expect(runRandomDrain(seed, parseInputs(row)).drainSeconds).to.be.finite;

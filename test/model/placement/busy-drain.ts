@@ -52,7 +52,7 @@ export type DrainFigures = {
 };
 
 export type DrainResult = DrainFigures & {
-  /** Whether the drain has not ended, and in its last {@link STALL_MS} neither moved a task nor reduced the lag of its warm-ups. */
+  /** Whether the drain has not ended, and in its last {@link STALL_MS} neither moved a task nor reduced the lag of the replicas that it waits for. */
   readonly hasStalled: boolean;
   readonly excuses: Excuses;
 };
@@ -217,14 +217,22 @@ class DrainRun {
     return false;
   }
 
-  /** Returns the owner of each task, and the total lag of the warm-ups. */
+  /**
+   * Returns the owner of each task, and the total lag of the warm-ups and of the standbys that are to
+   * replace those of a draining process.
+   */
   #progress(): { readonly owners: string; readonly lag: number } {
     const { cluster } = this;
-    const lags = cluster.processes
-      .flatMap(({ threads }) => threads)
-      .flatMap(({ process, owned }) =>
-        statefulTasks(owned.warmup).map((task) => cluster.lagOn(process, task)),
+    const threads = cluster.processes.flatMap((process) => process.threads);
+    const kept = threads
+      .filter(({ process }) => this.#draining.has(process))
+      .flatMap(({ owned }) => statefulTasks(owned.standby));
+    const lags = threads.flatMap(({ process, owned }) => {
+      const replacements = statefulTasks(owned.standby).filter((task) => kept.includes(task));
+      return [...statefulTasks(owned.warmup), ...replacements].map((task) =>
+        cluster.lagOn(process, task),
       );
+    });
     return {
       owners: this.#tasks.map((task) => cluster.ownerOf(task)?.memberId).join(),
       lag: lags.reduce((sum, lag) => sum + lag, 0),
