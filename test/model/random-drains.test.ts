@@ -97,6 +97,8 @@ describe('random drains in the placement model', () => {
     ['outdatedReplica', '4 0 2 2 40000 equal disk 1 30 5 failure', 161_166],
     ['reopenedStandby', '4 0 3 1 20000 equal disk 1 20 20 overlap', 577_353],
     ['unreportedStandby', '3 1 1 6 32000 equal disk 1 30 30 none', 102],
+    ['deadOwner', '3 1 2 3 23000 equal disk 1 20 5 failure', 260],
+    ['deadOwner', '4 0 3 2 31000 equal disk 1 20 30 failure', 263],
     ['crowdedReplica', '3 1 1 7 29000 equal memory 1 5 30 failure', 101],
   ] as const satisfies readonly (readonly [ExceptionId, string, number])[]) {
     it(`count the known gap ${id} with seed ${seed}`, () => {

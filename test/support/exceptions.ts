@@ -140,6 +140,7 @@ export const EXCEPTIONS = {
     'a slow thread opens a replica that has since been given to another',
   ),
   unreportedStandby: placementGap('a slow thread has yet to report that a standby has caught up'),
+  deadOwner: placementGap("a slow thread's standby is replaced while its task's owner is down"),
   reopenedStandby: placementGap('a slow thread closes a standby that its process is to open again'),
 
   // The faults of Kafka that end a stream thread

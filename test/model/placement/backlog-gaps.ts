@@ -38,8 +38,10 @@ export class BacklogGaps {
       const { standby = [] } = cluster.group?.members.get(thread.memberId)?.assigned ?? {};
       for (const task of statefulTasks(standby)) {
         const end = cluster.changelogs.lagOf(task, undefined);
-        if (!this.#isPlanned(thread, task) && 2 * Number(thread.reportedOffsetOf(task) ?? 0) < end)
+        if (this.#isPlanned(thread, task)) continue;
+        if (2 * Number(thread.reportedOffsetOf(task) ?? 0) < end)
           this.noteDropped(task, thread.process, 'unreportedStandby');
+        else if (this.#hasDeadOwner(task)) this.noteDropped(task, thread.process, 'deadOwner');
       }
     }
   }
@@ -103,6 +105,15 @@ export class BacklogGaps {
     const lagging = [...tasks].filter(([task]) => this.#cluster.lagOn(process, task) > 0);
     const hasStandby = lagging.some(([task]) => statefulTasks(owned.standby).includes(task));
     return this.#cluster.scenario.usesWholeRate === true && lagging.length > 2 && hasStandby;
+  }
+
+  /** Whether the member that has a task as active has stopped, and has yet to be removed. */
+  #hasDeadOwner(task: number): boolean {
+    const { group, threads } = this.#cluster;
+    return [...threads.values()].some(
+      ({ hasStopped, memberId }) =>
+        hasStopped && hasTask(group?.members.get(memberId)?.assigned.active ?? [], '0', task),
+    );
   }
 
   get #threads(): readonly StreamThread[] {
