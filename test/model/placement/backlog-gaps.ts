@@ -34,6 +34,10 @@ export class BacklogGaps {
     const lagsOf = (process: Process) =>
       cluster.scenario.changelogs.map((_, task) => cluster.lagOn(process, task));
     this.#plannedLags = new Map(cluster.processes.map((process) => [process, lagsOf(process)]));
+    // A process that is planned for the task again has a new copy, whose loss needs its own cause.
+    for (const [task, { process, gap }] of this.#dropped)
+      if (gap === 'deadOwner' && process.threads.some((thread) => this.#isPlanned(thread, task)))
+        this.#dropped.delete(task);
     for (const thread of this.#threads) {
       const { standby = [] } = cluster.group?.members.get(thread.memberId)?.assigned ?? {};
       for (const task of statefulTasks(standby)) {
@@ -41,7 +45,8 @@ export class BacklogGaps {
         if (this.#isPlanned(thread, task)) continue;
         if (2 * Number(thread.reportedOffsetOf(task) ?? 0) < end)
           this.noteDropped(task, thread.process, 'unreportedStandby');
-        else if (this.#hasDeadOwner(task)) this.noteDropped(task, thread.process, 'deadOwner');
+        else if (this.#hasDeadOwner(task) && this.#isReplaced(task, thread.process))
+          this.noteDropped(task, thread.process, 'deadOwner');
       }
     }
   }
@@ -113,6 +118,16 @@ export class BacklogGaps {
     return [...threads.values()].some(
       ({ hasStopped, memberId }) =>
         hasStopped && hasTask(group?.members.get(memberId)?.assigned.active ?? [], '0', task),
+    );
+  }
+
+  /** Whether another process has a caught-up copy of a task, and is planned to keep it. */
+  #isReplaced(task: number, process: Process): boolean {
+    return this.#threads.some(
+      (thread) =>
+        thread.process !== process &&
+        this.#isPlanned(thread, task) &&
+        this.#cluster.lagOn(thread.process, task) <= STALE_LAG,
     );
   }
 

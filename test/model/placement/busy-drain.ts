@@ -145,10 +145,14 @@ class DrainRun {
     const drainSeconds = hasEnded ? (cluster.nowMs - startMs) / 1000 : Number.POSITIVE_INFINITY;
     const heartbeats = cluster.heartbeatCount - startCount;
     const floorSeconds = this.#mostRecordsLacked(lags) / RESTORED_PER_SECOND;
-    const { owners, lag } = this.#progress();
+    const later = this.#progress();
+    // A replica that has only been added or revoked has gained nothing.
+    const gain = [...later.lags].reduce(
+      (sum, [replica, lag]) => sum + (earlier.lags.get(replica) ?? lag) - lag,
+      0,
+    );
     // The lag of a replica that has caught up fluctuates, which is no progress.
-    const hasStalled =
-      !hasEnded && owners === earlier.owners && lag + ACCEPTABLE_LAG >= earlier.lag;
+    const hasStalled = !hasEnded && later.owners === earlier.owners && gain <= ACCEPTABLE_LAG;
     const hasResumed = () => {
       this.#notePauses();
       return this.#isRunning();
@@ -218,25 +222,22 @@ class DrainRun {
   }
 
   /**
-   * Returns the owner of each task, and the total lag of the warm-ups and of the standbys that are to
-   * replace those of a draining process.
+   * Returns the owner of each task, and the lag of each warm-up and of each standby that is to replace
+   * one of a draining process.
    */
-  #progress(): { readonly owners: string; readonly lag: number } {
+  #progress(): { readonly owners: string; readonly lags: ReadonlyMap<string, number> } {
     const { cluster } = this;
-    const threads = cluster.processes.flatMap((process) => process.threads);
-    const kept = threads
-      .filter(({ process }) => this.#draining.has(process))
-      .flatMap(({ owned }) => statefulTasks(owned.standby));
-    const lags = threads.flatMap(({ process, owned }) => {
-      const replacements = statefulTasks(owned.standby).filter((task) => kept.includes(task));
-      return [...statefulTasks(owned.warmup), ...replacements].map((task) =>
-        cluster.lagOn(process, task),
-      );
-    });
-    return {
-      owners: this.#tasks.map((task) => cluster.ownerOf(task)?.memberId).join(),
-      lag: lags.reduce((sum, lag) => sum + lag, 0),
-    };
+    const standbysOf = ({ threads }: Process) =>
+      threads.flatMap(({ owned }) => statefulTasks(owned.standby));
+    const kept = [...this.#draining].flatMap(standbysOf);
+    const lags = new Map<string, number>();
+    for (const process of cluster.processes) {
+      if (this.#draining.has(process)) continue;
+      const warmups = process.threads.flatMap(({ owned }) => statefulTasks(owned.warmup));
+      for (const task of [...warmups, ...standbysOf(process).filter((each) => kept.includes(each))])
+        lags.set(`${process.processId} ${task}`, cluster.lagOn(process, task));
+    }
+    return { owners: this.#tasks.map((task) => cluster.ownerOf(task)?.memberId).join(), lags };
   }
 
   #isPaused(task: number): boolean {

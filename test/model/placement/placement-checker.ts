@@ -347,7 +347,7 @@ export class PlacementChecker {
     for (const process of watch.hosts.keys()) {
       if (current >= watch.protection) break;
       const gap = this.promises.backlogGaps.explainLostCopy(task, process, sinceMs - 1000);
-      if (gap === undefined) continue;
+      if (gap === undefined || (gap === 'deadOwner' && current === 0)) continue;
       this.promises.excuse(gap);
       watch.protection--;
       watch.hosts.delete(process);
