@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { isDrainingReceiverBusy } from '../../machines/assignment/assignment-run.ts';
+import { type Excuses, excuse } from '../support/exceptions.ts';
 import { IS_EXTENDED } from '../support/extended.ts';
 import { DrainFixture } from '../support/machines/drain-fixture.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
@@ -6,12 +8,17 @@ import { isReplay, seeds } from '../support/seeds.ts';
 
 const TASKS = 6;
 const FAR_BEHIND = 19_000;
+/** A holder keeps a task until the next target, which waits for that task's draining receiver. */
+const HELD_HANDOVER_SEED = 939;
+const HANDOVER_WAIT_MS = 15_000;
 
 describe('a drain', () => {
   it('gives no task to a process that was reported safe, in random histories', () => {
     const names = ['A', 'B', 'C', 'D'];
     let safeCount = 0;
-    for (const seed of seeds(IS_EXTENDED ? 400 : 40)) {
+    const excuses: Excuses = {};
+    const known = isReplay ? [] : [HELD_HANDOVER_SEED];
+    for (const seed of new Set([...seeds(IS_EXTENDED ? 400 : 40), ...known])) {
       const random = new SeededRandom(seed);
       const pick = <T>(items: readonly T[]) => items[random.below(items.length)] as T;
       const drainWarmupsMax = [20, 3, 2][seed % 3] as number;
@@ -48,9 +55,17 @@ describe('a drain', () => {
       while (coordinator.heldRuns.length > 0) fixture.deliver(coordinator.release());
       fixture.run(...names);
       expect(fixture.group.holders.active.size, `seed ${seed}`).to.equal(TASKS);
+      const { entry, settings: groupSettings, nowMs } = coordinator;
+      if (isDrainingReceiverBusy(fixture.group, entry.transient, groupSettings, nowMs)) {
+        excuse(excuses, 'heldHandover');
+        fixture.advance(HANDOVER_WAIT_MS, 'told', ...names);
+        fixture.run(...names);
+      }
       for (const processId of fixture.draining)
         expect(fixture.progress(processId).state, `seed ${seed}`).to.equal('safe');
     }
-    if (!isReplay) expect(safeCount).to.be.above(100);
+    if (isReplay) return;
+    expect(safeCount).to.be.above(100);
+    expect(excuses).to.deep.equal({ heldHandover: 1 });
   });
 });

@@ -121,6 +121,7 @@ export const EXCEPTIONS = {
   memberDown: placementGap('a member is down'),
   standbyWait: placementGap('a group with a takeover timeout waits for a process to return'),
   redirectedHandover: placementGap('a new target redirects a handover'),
+  heldHandover: placementGap('a receiver is drained while the holder keeps its task'),
   earlyHandover: placementGap("a busy changelog's end is measured again"),
   slowReplicaSeemsIdle: placementGap('a slow replica seems idle'),
   expiredChangelog: placementGap('a changelog has expired'),
