@@ -114,8 +114,16 @@ function read(admin: Admin, token: string, request: Request) {
   });
 }
 
-/** Calls every route with the read-only token, and checks that the group and the store are as before. */
-async function expectOnlyViews(admin: Admin, groupId: string): Promise<void> {
+/**
+ * Calls every route with the read-only token, and checks that the group and the store are as before.
+ *
+ * @param newerViews The views that the release of the group's coordinator lacks.
+ */
+async function expectOnlyViews(
+  admin: Admin,
+  groupId: string,
+  newerViews: readonly string[] = [],
+): Promise<void> {
   const state = { url: `/groups/${groupId}/state` };
   const { assignmentEpoch } = JSON.parse((await read(admin, ADMIN, state)).text);
   const { views, others } = requestsFor(groupId, assignmentEpoch);
@@ -144,7 +152,10 @@ async function expectOnlyViews(admin: Admin, groupId: string): Promise<void> {
       expect([status, JSON.parse(text).code], route).to.deep.equal([403, 'readOnly']);
     else if (EMPTY_VIEWS.includes(route))
       expect({ status, text }, route).to.deep.equal(await read(admin, ADMIN, request));
-    else expect(status, `${route}: ${text.slice(0, 200)}`).to.equal(200);
+    else
+      expect(status, `${route}: ${text.slice(0, 200)}`).to.equal(
+        newerViews.includes(route) ? 501 : 200,
+      );
   }
   expect(await snapshot()).to.deep.equal(before);
 
@@ -269,7 +280,7 @@ describe('the read-only token', function () {
         Array.from({ length: 100 }, (_, index) => `remote-${index}`).find(
           (id) => shards[shardOf(id, shards.length)]?.state !== 'active',
         ) ?? expect.fail();
-      await expectOnlyViews(current, await startGroup(current, remote));
+      await expectOnlyViews(current, await startGroup(current, remote), ['/api/timeline']);
 
       const { views, others } = requestsFor(await startGroup(current, groupOn(current, 'local')));
       for (const request of [...others.values(), views.get('/api/group') ?? expect.fail()])
