@@ -10,6 +10,9 @@ import type { ExceptionId } from '../../support/exceptions.ts';
 import type { Cluster } from './cluster.ts';
 import { type Process, STALE_LAG, type StreamThread, statefulTasks } from './stream-thread.ts';
 
+/** A standby that a plan has dropped although its slow thread still had it open, and why. */
+type DroppedStandby = { readonly process: Process; readonly gap: ExceptionId; openAtMs: number };
+
 export class BacklogGaps {
   readonly #cluster: Cluster;
   /** The longest time for the records of one poll, or 0 without a backlog. */
@@ -17,8 +20,8 @@ export class BacklogGaps {
   #plannedAtMs: number | undefined;
   /** The true lags of each process when the current plan was made, by task. */
   #plannedLags: ReadonlyMap<Process, readonly number[]> = new Map();
-  /** By task, the process whose standby a plan has dropped although its slow thread still had it open, and why. */
-  readonly #dropped = new Map<number, { readonly process: Process; readonly gap: ExceptionId }>();
+  /** By task. `openAtMs` is the last tick at which the process had the copy open. */
+  readonly #dropped = new Map<number, DroppedStandby>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -28,6 +31,9 @@ export class BacklogGaps {
   /** Must be called after every tick. */
   notePlan(): void {
     const cluster = this.#cluster;
+    for (const [task, dropped] of this.#dropped)
+      if (dropped.process.threads.some(({ tasks }) => tasks.has(task)))
+        dropped.openAtMs = cluster.nowMs;
     const { frozenAtMs } = cluster.coordinator.entry.transient.intermediate ?? {};
     if (this.#pollMs === 0 || frozenAtMs === this.#plannedAtMs) return;
     this.#plannedAtMs = frozenAtMs;
@@ -52,7 +58,7 @@ export class BacklogGaps {
   }
 
   noteDropped(task: number, process: Process, gap: ExceptionId): void {
-    this.#dropped.set(task, { process, gap });
+    this.#dropped.set(task, { process, gap, openAtMs: this.#cluster.nowMs });
   }
 
   /** Whether a receiver's copy was caught up when the current plan granted it the task. */
@@ -101,7 +107,9 @@ export class BacklogGaps {
     }
     if (this.#pollMs === 0) return undefined;
     const dropped = this.#dropped.get(task);
-    if (dropped?.process === process && this.#dropped.delete(task)) return dropped.gap;
+    // A copy that was closed before the loss began did not cause that loss.
+    const isCause = dropped?.process === process && dropped.openAtMs >= sinceMs;
+    if (isCause && this.#dropped.delete(task)) return dropped.gap;
     return threads.some((thread) => this.#isPlanned(thread, task)) ? 'reopenedStandby' : undefined;
   }
 
