@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { isDrainingReceiverBusy } from '../../machines/assignment/assignment-run.ts';
+import { hasTask, selectTasks } from '../../machines/model/task-list.ts';
 import { type Excuses, excuse } from '../support/exceptions.ts';
 import { IS_EXTENDED } from '../support/extended.ts';
 import { DrainFixture } from '../support/machines/drain-fixture.ts';
@@ -11,6 +12,25 @@ const FAR_BEHIND = 19_000;
 /** A holder keeps a task until the next target, which waits for that task's draining receiver. */
 const HELD_HANDOVER_SEED = 939;
 const HANDOVER_WAIT_MS = 15_000;
+
+/** Whether a due target waits for a marked receiver, and another member still runs that receiver's task. */
+function isHandoverHeld({ group, coordinator }: DrainFixture): boolean {
+  const { entry, settings, nowMs } = coordinator;
+  const isKeptFrom = (receiverId: string) => {
+    const slice = entry.transient.intermediate?.refinement.slices.get(receiverId);
+    const granted = (slice ?? group.targets.get(receiverId))?.active ?? [];
+    return [...group.members.values()].some(
+      ({ memberId, assigned }) =>
+        memberId !== receiverId &&
+        selectTasks(granted, (id, partition) => hasTask(assigned.active, id, partition)).length > 0,
+    );
+  };
+  return (
+    group.groupEpoch > group.assignmentEpoch &&
+    isDrainingReceiverBusy(group, entry.transient, settings, nowMs) &&
+    [...group.drainMarks.keys()].some(isKeptFrom)
+  );
+}
 
 describe('a drain', () => {
   it('gives no task to a process that was reported safe, in random histories', () => {
@@ -55,11 +75,11 @@ describe('a drain', () => {
       while (coordinator.heldRuns.length > 0) fixture.deliver(coordinator.release());
       fixture.run(...names);
       expect(fixture.group.holders.active.size, `seed ${seed}`).to.equal(TASKS);
-      const { entry, settings: groupSettings, nowMs } = coordinator;
-      if (isDrainingReceiverBusy(fixture.group, entry.transient, groupSettings, nowMs)) {
+      if (isHandoverHeld(fixture)) {
         excuse(excuses, 'heldHandover');
         fixture.advance(HANDOVER_WAIT_MS, 'told', ...names);
         fixture.run(...names);
+        expect(fixture.group.holders.active.size, `seed ${seed}`).to.equal(TASKS);
       }
       for (const processId of fixture.draining)
         expect(fixture.progress(processId).state, `seed ${seed}`).to.equal('safe');

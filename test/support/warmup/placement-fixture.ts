@@ -7,8 +7,8 @@ import { readReports, readRoles, writeRoles } from './refiner.ts';
 const CHANGELOG = 'app-store-changelog';
 
 /**
- * A group with two stateful tasks, default intervals and an acceptable lag of 10,000. The test sets
- * the assignor's result and the members' reports, in the notation of `refiner.ts`.
+ * A group with stateful tasks, two by default, default intervals and an acceptable lag of 10,000. The
+ * test sets the assignor's result and the members' reports, in the notation of `refiner.ts`.
  */
 export class PlacementFixture extends GroupFixture {
   /** The result of later assignor runs. The active tasks of absent members go to the first one. */
@@ -17,8 +17,8 @@ export class PlacementFixture extends GroupFixture {
   readonly #journal: string[] = [];
   readonly #responses = new Map<string, HeartbeatResponse | undefined>();
 
-  constructor(rules: Partial<PlacementRules> = {}) {
-    super({ in: 2, topology: 'T' });
+  constructor(rules: Partial<PlacementRules> = {}, taskCount = 2) {
+    super({ in: taskCount, topology: 'T' });
     const { coordinator } = this;
     const { behaviour, settings, coordinatorSettings } = coordinator;
     coordinator.behaviour = {
@@ -34,7 +34,7 @@ export class PlacementFixture extends GroupFixture {
       const isOwned = (partition: number) =>
         roles.some(({ active }) => active[0]?.partitions.includes(partition));
       const [first = readRoles(), ...others] = roles;
-      const partitions = [0, 1].filter(
+      const partitions = [...Array(taskCount).keys()].filter(
         (partition) => !isOwned(partition) || first.active[0]?.partitions.includes(partition),
       );
       const active = partitions.length === 0 ? [] : [{ subtopologyId: '0', partitions }];
