@@ -109,7 +109,7 @@ function kerberosCases(this: Mocha.Suite): void {
       'sasl.jaas.config': `${PLAIN_MODULE} username="headgate" password="headgate-secret";`,
     });
     const server = HeadgateProcess.serveWithDefaults(
-      join(folder, listener),
+      mkdtempSync(join(folder, listener)),
       ...['--upstream', `127.0.0.1:${ports[listener]}`, '--upstream-config', upstreamConfig],
       ...['--set', 'security.protocol=SASL_PLAINTEXT', '--set', 'advertised.host=localhost'],
       ...['--set', 'sasl.enabled.mechanisms=GSSAPI,PLAIN'],
@@ -240,10 +240,12 @@ function kerberosCases(this: Mocha.Suite): void {
   });
 
   it('logs the remedy if the KDC lacks the principal', async () => {
+    // The first gateway may have warned about a client that stopped in the middle of a login.
+    const unused = await startGateway('gateway');
     // The client keeps retrying, so its call ends only when it is stopped.
-    deploy(gateway.port, 'alice', 'missing')
+    deploy(unused.port, 'alice', 'missing')
       .createTopics()
       .catch(() => undefined);
-    await expectRemedy(gateway);
+    await expectRemedy(unused);
   });
 }
