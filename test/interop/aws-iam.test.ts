@@ -43,7 +43,6 @@ const MECHANISMS = ['AWS_MSK_IAM', 'OAUTHBEARER'] as const;
 const [FIRST_HOST, SECOND_HOST] = INSTANCE_HOSTS;
 /** The shape `count` has a repartition topic. */
 const OPTIONS = { shape: 'count', config: EXACTLY_ONCE, ...SLOW_FEED };
-const ADVICE = 'set its sasl.mechanism to OAUTHBEARER';
 const WAIT = { timeoutMs: 90_000, pause: () => sleep(100) };
 
 type CleanUp = () => unknown;
@@ -218,11 +217,12 @@ describe('AWS IAM', () => {
         });
       }
 
-      it("passes on the broker's refusal of a host name, and advises OAUTHBEARER, which works", async () => {
+      it("passes on the broker's refusal of a host name, which the manual's OAUTHBEARER avoids", async () => {
         const { bootstrap, server } = await startGateway(REFUSED_HOST);
         const error = await rejectionOf(logIn(bootstrap, 'AWS_MSK_IAM', 'alice'));
-        expect(String(error)).to.include('The host refused.test is not allowed');
-        expect(await server.waitForLine(server.err, /Authentication failed/)).to.include(ADVICE);
+        const refusal = 'The host refused.test is not allowed';
+        expect(String(error)).to.include(refusal);
+        expect(await server.waitForLine(server.err, /Authentication failed/)).to.include(refusal);
         await logIn(bootstrap, 'OAUTHBEARER', 'alice');
       });
 
