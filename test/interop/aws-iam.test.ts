@@ -217,7 +217,7 @@ describe('AWS IAM', () => {
         });
       }
 
-      it("passes on the broker's refusal of a host name, which the manual's OAUTHBEARER avoids", async () => {
+      it("passes on the broker's refusal of a host name, and accepts OAUTHBEARER from that client", async () => {
         const { bootstrap, server } = await startGateway(REFUSED_HOST);
         const error = await rejectionOf(logIn(bootstrap, 'AWS_MSK_IAM', 'alice'));
         const refusal = 'The host refused.test is not allowed';
