@@ -56,8 +56,7 @@ export function isDrainingReceiverBusy(
   nowMs: number,
 ): boolean {
   if (drainMarks.size === 0 || intermediate?.assignmentEpoch !== assignmentEpoch) return false;
-  if (!isWithin(INTERVALS.handover * flooredIntervalMs(settings), intermediate.frozenAtMs, nowMs))
-    return false;
+  if (!isWithin(handoverWaitMs(settings), intermediate.frozenAtMs, nowMs)) return false;
   for (const memberId of drainMarks.keys()) {
     const member = hasPart(intermediate, memberId, 'readyReceiver')
       ? members.get(memberId)
@@ -65,6 +64,11 @@ export function isDrainingReceiverBusy(
     if (member !== undefined && !isReconciledTo(member, assignmentEpoch)) return true;
   }
   return false;
+}
+
+/** How long after a plan the next target may wait for that plan's handovers. */
+export function handoverWaitMs(settings: GroupSettings): number {
+  return INTERVALS.handover * flooredIntervalMs(settings);
 }
 
 /**

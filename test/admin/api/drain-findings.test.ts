@@ -48,6 +48,33 @@ describe('the diagnosis of a drain', () => {
     ]);
   });
 
+  it('names the handover to a drained receiver that delays the next assignment, and counts down that wait', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
+    await group.join(1);
+    await group.run(1, { lag: 0 });
+    await group.join(2);
+    await group.run(5, { lag: LAG });
+    await group.send(2, group.members.get(2)?.offsetReport(0) ?? {});
+    const selectors = [{ kind: 'clientId', value: 'orders-2' }] as const;
+    const outcome = group.harness.router.drains.start({ groupId: 'g', selectors });
+    await group.harness.clock.settle();
+    await outcome;
+    const assigning = () =>
+      overviewOf(group).diagnosis.findings.find(({ kind }) => kind === 'assigning');
+    const deadlineAtMs = group.harness.clock.nowMs() + 15_000;
+
+    await group.harness.clock.advance(4_000);
+    expect(assigning()).to.include({
+      text: 'waiting up to 11 s for a draining member to finish taking over a task',
+      deadlineAtMs,
+    });
+    await group.harness.clock.advance(11_000);
+    expect(assigning()).to.include({
+      text: 'waiting for a heartbeat to start the next assignment',
+      deadlineAtMs: null,
+    });
+  });
+
   it('calls no refused drain forgotten or unfinished', async () => {
     const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
     const stop = async (value: string) => {

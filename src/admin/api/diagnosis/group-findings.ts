@@ -1,7 +1,11 @@
 /** Findings about a group's topics, assignor and configuration. */
 
 import { initialDelayKey } from '../../../../actors/shard/shard-timers.ts';
-import { delayOf } from '../../../../machines/assignment/assignment-run.ts';
+import {
+  delayOf,
+  handoverWaitMs,
+  isDrainingReceiverBusy,
+} from '../../../../machines/assignment/assignment-run.ts';
 import { fallbackText } from '../../../../machines/model/assignors.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import {
@@ -114,6 +118,15 @@ function assignment({ group, transient, settings, nowMs }: Context): Draft | und
   const waiting = { kind: 'assigning', severity: 'info' } as const;
   if (transient.run !== undefined)
     return { ...waiting, text: `computing the assignment for epoch ${transient.run.groupEpoch}` };
+  const { intermediate } = transient;
+  if (intermediate !== undefined && isDrainingReceiverBusy(group, transient, settings, nowMs)) {
+    const remainingMs = intermediate.frozenAtMs + handoverWaitMs(settings) - nowMs;
+    return {
+      ...waiting,
+      text: `waiting up to ${duration(remainingMs)} for a draining member to finish taking over a task`,
+      remainingMs,
+    };
+  }
   if (delayOf(group, transient, settings, nowMs) !== 'interval')
     return { ...waiting, text: 'waiting for a heartbeat to start the next assignment' };
   const remainingMs = group.assignmentTimestampMs + settings.assignmentIntervalMs - nowMs;
