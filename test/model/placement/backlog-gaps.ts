@@ -11,7 +11,18 @@ import type { Cluster } from './cluster.ts';
 import { type Process, STALE_LAG, type StreamThread, statefulTasks } from './stream-thread.ts';
 
 /** A standby that a plan has dropped although its slow thread still had it open, and why. */
-type DroppedStandby = { readonly process: Process; readonly gap: ExceptionId; openAtMs: number };
+type DroppedStandby = {
+  readonly process: Process;
+  readonly gap: ExceptionId;
+  /** Identifies the copy, so that the note does not apply to one that the process opens later. */
+  readonly opensAtMs: number | undefined;
+  /** The last tick at which the process had that copy open. */
+  openAtMs: number;
+};
+
+function opensAtMs({ threads }: Process, task: number): number | undefined {
+  return threads.find(({ tasks }) => tasks.has(task))?.tasks.get(task)?.opensAtMs;
+}
 
 export class BacklogGaps {
   readonly #cluster: Cluster;
@@ -20,7 +31,7 @@ export class BacklogGaps {
   #plannedAtMs: number | undefined;
   /** The true lags of each process when the current plan was made, by task. */
   #plannedLags: ReadonlyMap<Process, readonly number[]> = new Map();
-  /** By task. `openAtMs` is the last tick at which the process had the copy open. */
+  /** By task. */
   readonly #dropped = new Map<number, DroppedStandby>();
 
   constructor(cluster: Cluster) {
@@ -31,9 +42,10 @@ export class BacklogGaps {
   /** Must be called after every tick. */
   notePlan(): void {
     const cluster = this.#cluster;
-    for (const [task, dropped] of this.#dropped)
-      if (dropped.process.threads.some(({ tasks }) => tasks.has(task)))
-        dropped.openAtMs = cluster.nowMs;
+    for (const [task, dropped] of this.#dropped) {
+      const current = opensAtMs(dropped.process, task);
+      if (current !== undefined && current === dropped.opensAtMs) dropped.openAtMs = cluster.nowMs;
+    }
     const { frozenAtMs } = cluster.coordinator.entry.transient.intermediate ?? {};
     if (this.#pollMs === 0 || frozenAtMs === this.#plannedAtMs) return;
     this.#plannedAtMs = frozenAtMs;
@@ -58,7 +70,12 @@ export class BacklogGaps {
   }
 
   noteDropped(task: number, process: Process, gap: ExceptionId): void {
-    this.#dropped.set(task, { process, gap, openAtMs: this.#cluster.nowMs });
+    this.#dropped.set(task, {
+      process,
+      gap,
+      opensAtMs: opensAtMs(process, task),
+      openAtMs: this.#cluster.nowMs,
+    });
   }
 
   /** Whether a receiver's copy was caught up when the current plan granted it the task. */
