@@ -4,7 +4,8 @@ import { IS_EXTENDED } from '../support/extended.ts';
 import { seeds } from '../support/seeds.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
 import { importMutant } from './import-mutant.ts';
-import { parseInputs } from './placement/drain-table.ts';
+import { measureDrain } from './placement/busy-drain.ts';
+import { drainOf, parseInputs } from './placement/drain-table.ts';
 import { generateRow, runRandomDrain } from './placement/random-drain.ts';
 
 const SAMPLE = 40;
@@ -46,6 +47,12 @@ const STALLING_MUTANTS = [
     row: '2 1 2 3 18000 equal memory 0 20 102 overlap',
     seed: 79,
   },
+  {
+    fault: 'a standby is kept although its replacement is ready',
+    edit: ['warmup/keep-standbys', 'if (missing <= 0)', 'if (missing < 0)'],
+    row: '3 1 1 2 20000 equal disk 1 0 20 none',
+    seed: 1,
+  },
 ] as const;
 
 describe('random drains in the placement model', () => {
@@ -75,6 +82,7 @@ describe('random drains in the placement model', () => {
   it('do not fail a drain that outlasts its time while the replacement of its last standby gains', () => {
     const row = parseInputs('4 0 2 1 35000 unequal disk 1 30 30 failure');
     expect(runRandomDrain(170, row).drainSeconds).to.equal(Number.POSITIVE_INFINITY);
+    expect(measureDrain({ ...drainOf(row, 170), limitMs: 3_600_000 }).drainSeconds).to.be.finite;
   });
 
   for (const { fault, edit, row, seed } of STALLING_MUTANTS) {

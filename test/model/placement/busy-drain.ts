@@ -35,6 +35,8 @@ export type Drain = {
   /** The processes that join just before the drain. A scale-in has none. */
   readonly newProcesses: number;
   readonly complication: Complication;
+  /** When the run gives up waiting, if not after the usual 25 minutes. */
+  readonly limitMs?: number;
 };
 
 export type DrainFigures = {
@@ -105,6 +107,7 @@ export function measureDrain(drain: Drain): DrainResult {
 class DrainRun {
   readonly cluster: Cluster;
   readonly #drain: Drain;
+  readonly #limitMs: number;
   readonly #checker: PlacementChecker;
   readonly #tasks: readonly number[];
   readonly #draining = new Set<Process>();
@@ -117,6 +120,7 @@ class DrainRun {
 
   constructor(drain: Drain) {
     this.#drain = drain;
+    this.#limitMs = drain.limitMs ?? DRAIN_MS_MAX;
     this.cluster = new Cluster(drain.scenario);
     this.#checker = new PlacementChecker(this.cluster);
     this.#tasks = [...drain.scenario.changelogs.keys()];
@@ -135,7 +139,7 @@ class DrainRun {
     let earlier = this.#progress();
     const hasEnded = this.#runUntil(() => {
       this.#notePauses();
-      if (cluster.nowMs === startMs + DRAIN_MS_MAX - STALL_MS) earlier = this.#progress();
+      if (cluster.nowMs === startMs + this.#limitMs - STALL_MS) earlier = this.#progress();
       if (cluster.nowMs === startMs + COMPLICATIONS_AT_MS[complication])
         this.#complicate(first, second);
       for (const process of this.#draining)
@@ -213,7 +217,7 @@ class DrainRun {
   /** Asks `isDone` after each tick, and returns false if the time runs out. */
   #runUntil(isDone: () => boolean): boolean {
     const { cluster } = this;
-    for (const endMs = cluster.nowMs + DRAIN_MS_MAX; cluster.nowMs < endMs; ) {
+    for (const endMs = cluster.nowMs + this.#limitMs; cluster.nowMs < endMs; ) {
       cluster.tick();
       this.#checker.check();
       if (isDone()) return true;
