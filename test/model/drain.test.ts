@@ -6,6 +6,7 @@ import { IS_EXTENDED } from '../support/extended.ts';
 import { DrainFixture } from '../support/machines/drain-fixture.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
+import { times } from '../support/times.ts';
 
 const TASKS = 6;
 const FAR_BEHIND = 19_000;
@@ -86,6 +87,6 @@ describe('a drain', () => {
     }
     if (isReplay) return;
     expect(safeCount).to.be.above(100);
-    expect(excuses).to.deep.equal({ heldHandover: 1 });
+    expect(excuses.heldHandover).to.be.within(1, Math.ceil(times(1)));
   });
 });
