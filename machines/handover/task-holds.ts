@@ -26,7 +26,7 @@ import type { HandoverView, HeartbeatFacts } from './view.ts';
  *   stand still until the placeholder has rejoined. A task without a receiver needs no grant.
  * - `targetDue`: the next target may lack the receiver, or leave the task where it is. If that target
  *   is itself waiting for handovers, those to remaining members go ahead, unless their holder also has a
- *   task for a departed member. The holder then keeps them all until the target's wait times out.
+ *   task for a departed member. The holder may then keep them all until the target's wait times out.
  * - `receiverSilent`: the task would stand still until the receiver's thread polls, or its session ends.
  * - `demotionDeferred`: a demotion delays a Java member's next assignment, which would prolong the pause
  *   of a task without an owner that the member can take over.
