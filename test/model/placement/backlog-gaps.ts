@@ -17,7 +17,7 @@ type DroppedStandby = {
   /** Identifies the copy, so that the note does not apply to one that the process opens later. */
   readonly opensAtMs: number | undefined;
   /** The last tick at which the process had that copy open. */
-  openAtMs: number;
+  lastSeenAtMs: number;
 };
 
 function opensAtMs({ threads }: Process, task: number): number | undefined {
@@ -44,7 +44,8 @@ export class BacklogGaps {
     const cluster = this.#cluster;
     for (const [task, dropped] of this.#dropped) {
       const current = opensAtMs(dropped.process, task);
-      if (current !== undefined && current === dropped.opensAtMs) dropped.openAtMs = cluster.nowMs;
+      if (current !== undefined && current === dropped.opensAtMs)
+        dropped.lastSeenAtMs = cluster.nowMs;
     }
     const { frozenAtMs } = cluster.coordinator.entry.transient.intermediate ?? {};
     if (this.#pollMs === 0 || frozenAtMs === this.#plannedAtMs) return;
@@ -74,7 +75,7 @@ export class BacklogGaps {
       process,
       gap,
       opensAtMs: opensAtMs(process, task),
-      openAtMs: this.#cluster.nowMs,
+      lastSeenAtMs: this.#cluster.nowMs,
     });
   }
 
@@ -125,7 +126,7 @@ export class BacklogGaps {
     if (this.#pollMs === 0) return undefined;
     const dropped = this.#dropped.get(task);
     // A copy that was closed before the loss began did not cause that loss.
-    const isCause = dropped?.process === process && dropped.openAtMs >= sinceMs;
+    const isCause = dropped?.process === process && dropped.lastSeenAtMs >= sinceMs;
     if (isCause && this.#dropped.delete(task)) return dropped.gap;
     return threads.some((thread) => this.#isPlanned(thread, task)) ? 'reopenedStandby' : undefined;
   }
