@@ -20,6 +20,7 @@ const COMMITS = {
   '281fcec5': '281fcec54f8364f4d58b8d2a68ddd495812fc783',
   e852b251: 'e852b251725df02cbae4a16fff95909567fb605a',
   '51049178': '510491786c5d5b14232470aef129b1bd19f18702',
+  '1429e910': '1429e9103b0d9b1a35e414f79c34500f28d53579',
 };
 export type Release = keyof typeof COMMITS;
 /** The releases that lend no identity, oldest first. */
@@ -38,8 +39,8 @@ export const OPTIONAL_STANDBY_RELEASE: Release = '23163e9f';
 export const TIMELINE_RELEASE: Release = '281fcec5';
 /** Version 0.9.0, the first release that stores the marks of refused drains and the progress of a pause. */
 export const REFUSED_DRAIN_RELEASE: Release = 'e852b251';
-/** Version 0.9.1, with which the benchmarks compare this checkout. */
-export const LAST_RELEASE: Release = '51049178';
+/** Version 0.9.2, with which the tests and the benchmarks compare this checkout. */
+export const LAST_RELEASE: Release = '1429e910';
 /** The releases with direct mode and the Java library, oldest first. */
 export const DIRECT_RELEASES: readonly Release[] = [
   DIRECT_RELEASE,
@@ -53,8 +54,6 @@ export const DIRECT_RELEASES: readonly Release[] = [
 ];
 /** The releases whose instances must be able to run beside those of this checkout, oldest first. */
 export const ALL_RELEASES: readonly Release[] = [...RELEASES, ...DIRECT_RELEASES];
-/** The default, because this release lacks the most features. */
-const OLDEST: Release = 'ee3d0091';
 const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 /** The cache is inside the checkout, so that the release finds the installed packages. */
 const CACHE = join(PROJECT_ROOT, '.build');
@@ -68,13 +67,13 @@ export function isSince(release: Release, first: Release): boolean {
 }
 
 /** Skips the test or suite, with a notice, in a shallow clone or a source archive. */
-export function skipWithoutRelease(test: Context, release: Release = OLDEST): void {
+export function skipWithoutRelease(test: Context, release: Release = LAST_RELEASE): void {
   const found = spawnSync('git', ['cat-file', '-e', COMMITS[release]], { cwd: PROJECT_ROOT });
   if (found.status !== 0) skipOrFail(test, `the Git history lacks the released commit ${release}`);
 }
 
 /** Builds a release from the Git history on first use, and returns its directory. */
-export function releasedBuild(release: Release = OLDEST): Promise<string> {
+export function releasedBuild(release: Release = LAST_RELEASE): Promise<string> {
   return buildOnce(release, COMMITS[release], SOURCES, async (cwd) => {
     await run(join(PROJECT_ROOT, 'node_modules/.bin/tsc'), ['--noCheck'], { cwd });
     await run(process.execPath, ['src/build/bundle-console.mjs'], { cwd });
@@ -82,12 +81,12 @@ export function releasedBuild(release: Release = OLDEST): Promise<string> {
 }
 
 /** Returns the entry point of a release, for `HeadgateProcess`. */
-export async function releasedMainFile(release: Release = OLDEST): Promise<string> {
+export async function releasedMainFile(release: Release = LAST_RELEASE): Promise<string> {
   return join(await releasedBuild(release), 'dist/src/main.js');
 }
 
 /** Builds the Java library of a release from the Git history on first use, and returns its jar. */
-export async function releasedLibraryJar(release: Release = DIRECT_RELEASE): Promise<string> {
+export async function releasedLibraryJar(release: Release = LAST_RELEASE): Promise<string> {
   const root = await buildOnce(release, `${COMMITS[release]}-java`, ['src/java'], async (cwd) => {
     const env = { ...oracleEnvironment, ...MAVEN_ENVIRONMENT };
     await run('mvn', ['-q', '-B', '-f', 'src/java', '-Dmaven.test.skip', 'package'], { cwd, env });
