@@ -223,7 +223,7 @@ describe('a drain with several instances', function () {
   });
 
   it('says that the owner is too old, if it runs ee3d0091', async () => {
-    await instances.startReleased('ee3d0091', SECOND);
+    await instances.startReleased(SECOND);
     const { owner } = await instances.locate('a');
     rolledBack = apps[owner === SECOND ? 0 : 1] as Application;
     expect(await rolledBack.state(admin)).to.match(/^501 .* runs an older release of Headgate/);

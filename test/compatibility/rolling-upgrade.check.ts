@@ -106,7 +106,7 @@ function testRollingUpgrade(this: Suite, release: Release): void {
 
   async function replace(host: string, build: 'new' | 'released', leader: string) {
     expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
-    await (build === 'new' ? instances.start(host) : instances.startReleased(release, host));
+    await (build === 'new' ? instances.start(host) : instances.startReleased(host));
     await instances.settled();
     const [metadata] =
       cluster.groups.get('headgate-instances')?.members[0]?.request.protocols ?? [];
@@ -134,7 +134,7 @@ function testRollingUpgrade(this: Suite, release: Release): void {
       flags: [`--upstream=127.0.0.1:${cluster.broker(1).port}`, ...flags],
       hasBalancer: false,
     });
-    for (const host of HOSTS) await instances.startReleased(release, host);
+    for (const host of HOSTS) await instances.startReleased(host);
     await instances.settled();
     const owners = await Promise.all(GROUP_IDS.map((groupId) => instances.locate(groupId)));
     expect(owners.map(({ owner }) => owner)).to.have.members(HOSTS);

@@ -242,7 +242,7 @@ describe('closed connections', function () {
 
     it('count only if the instance that held them says that the client closed them', async function () {
       skipWithoutRelease(this);
-      await instances.startReleased('ee3d0091', RELEASED);
+      await instances.startReleased(RELEASED);
       const [closed, aborted, fromRelease, toRelease] = await Promise.all([
         startGroupOn(OWNER, RECEIVER, 'closed'),
         startGroupOn(OWNER, RECEIVER, 'aborted'),

@@ -48,7 +48,7 @@ function testRollingUpgrade(release: Release): void {
     rig = new FailoverRig(cluster);
     const flags = ['--upstream', cluster.bootstrap];
     instances = await InstanceSet.create({ flags, hasBalancer: true });
-    for (const host of [FIRST, SECOND]) await instances.startReleased(release, host);
+    for (const host of [FIRST, SECOND]) await instances.startReleased(host);
     await instances.settled();
     const workload = await rig.startWorkload(GROUP_ID, instances.bootstrap, {});
     const stableGroup = () =>
@@ -63,7 +63,7 @@ function testRollingUpgrade(release: Release): void {
 
     for (const [host, start] of STEPS) {
       expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
-      await (start === 'start' ? instances.start(host) : instances.startReleased(release, host));
+      await (start === 'start' ? instances.start(host) : instances.startReleased(host));
       await instances.settled();
       await workload.catchUp();
       expect(await stableGroup(), `after ${start} on ${host}`).to.deep.equal(members);

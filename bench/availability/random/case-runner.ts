@@ -314,7 +314,7 @@ export class CaseRunner {
     if (this.#testbed.isInterrupted) throw new Error('The run was interrupted');
     return this.#release === undefined
       ? this.#instances.start(...hosts)
-      : this.#instances.startReleased(this.#release, ...hosts);
+      : this.#instances.startReleased(...hosts);
   }
 }
 

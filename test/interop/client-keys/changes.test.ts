@@ -97,7 +97,7 @@ extendedSuite('changes to a deployment with client keys', function () {
     await site.cluster.addAcls('shared', [['READ', 'GROUP', 'shared-*']]);
     const gateway = await site.createInstances(['--set', 'gateway.allow.shared.identity=true']);
     const { set } = gateway;
-    await set.startReleased(TIMELINE_RELEASE, FIRST, SECOND);
+    await set.startReleased(FIRST, SECOND);
     await set.settled();
     const app = await site.application('shared', owner, gateway);
     await app.run('a', 'b');

@@ -424,7 +424,7 @@ const RELAYED = scenario(
     const instances = await InstanceSet.create({ flags, hasBalancer: false });
     try {
       await instances.start(current);
-      await instances.startReleased(DIRECT_RELEASE, earlier);
+      await instances.startReleased(earlier);
       let groupId = `${id}1`;
       while ((await instances.locate(groupId)).owner !== current) groupId += '1';
       const bootstrap = `${earlier}:${instances.bootstrapAddresses[0]?.port}`;

@@ -60,7 +60,7 @@ function beside(
         const app = new DirectApplication(id, cluster, { bootstrap, admin }, EOS);
         await app.run('a');
         await app.borrows('a');
-        await instances.startReleased(release, EARLIER);
+        await instances.startReleased(EARLIER);
         await run(app, instances);
         await app.expectExactOutput();
         await app.stop();

@@ -170,7 +170,7 @@ extendedSuite('takeovers from real applications', function () {
       await releasedBuild(RETURNS_RELEASE);
       const { instances } = site;
       await withoutRemoval(groups, async () => {
-        await replaceInstances((host) => instances.startReleased(RETURNS_RELEASE, host));
+        await replaceInstances((host) => instances.startReleased(host));
         await inEach(groups, (group) => group.processes());
         jvm.client.signal('SIGSTOP');
         await sleep(SHORT_FREEZE_MS);
@@ -204,7 +204,7 @@ extendedSuite('takeovers from real applications', function () {
       skipWithoutRelease(this, TAKEOVER_RELEASE);
       await releasedBuild(TAKEOVER_RELEASE);
       await withoutRemoval(groups, async () => {
-        await replaceInstances((host) => site.instances.startReleased(TAKEOVER_RELEASE, host));
+        await replaceInstances((host) => site.instances.startReleased(host));
         await inEach(groups, (group) => group.processes());
         await replaceInstances((host) => site.instances.start(host));
         await sleep(UPGRADE_AFTERMATH_MS);

@@ -7,7 +7,7 @@ import type { InstancesResponse } from '../../../src/admin/api/types.ts';
 import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { HeadgateProcess, mainFile } from '../headgate-process.ts';
 import { freePorts } from '../oracle.ts';
-import { type Release, releasedMainFile } from '../released-build.ts';
+import { releasedMainFile } from '../released-build.ts';
 import { waitFor } from '../wait-for.ts';
 import { type Haproxy, startHaproxy } from './haproxy.ts';
 
@@ -113,9 +113,9 @@ export class InstanceSet {
     await Promise.all(hosts.map((host) => this.#start(host, mainFile)));
   }
 
-  /** Like {@link start}, but the instances run a release instead of this checkout. */
-  async startReleased(release: Release, ...hosts: readonly string[]): Promise<void> {
-    const main = await releasedMainFile(release);
+  /** Like {@link start}, but the instances run the last release instead of this checkout. */
+  async startReleased(...hosts: readonly string[]): Promise<void> {
+    const main = await releasedMainFile();
     await Promise.all(hosts.map((host) => this.#start(host, main)));
   }
 
