@@ -49,9 +49,12 @@ export class Build {
   }
 
   /** Returns standard output, and rejects on an unexpected exit code. */
-  async run(args: readonly string[], { env = {}, input = '', exitCode = 0 } = {}): Promise<string> {
+  async run(
+    args: readonly string[],
+    { env = {}, input = '', exitCode = 0, program = this.main } = {},
+  ): Promise<string> {
     const options = { env, timeout: PROCESS_TIMEOUT_MS };
-    const running = promisify(execFile)(process.execPath, [this.main, ...args], options);
+    const running = promisify(execFile)(process.execPath, [program, ...args], options);
     running.child.stdin?.end(input);
     const { stdout, stderr, code = 0 } = await running.catch((error) => error);
     if (code !== exitCode) throw new Error(`"${args.join(' ')}" exited with ${code}: ${stderr}`);

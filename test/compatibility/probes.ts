@@ -133,7 +133,8 @@ export const PROBES: Record<string, Probe> = {
     for (const problem of input.trim().split('\n')) {
       results.push(await build.json(['assign', '--problem=-', '--json'], { input: problem }));
     }
-    const once = parseLines(await build.run(['assign', '--cells', '--once'], { input }));
+    const program = join(build.root, 'dist/bench/assign-cells.js');
+    const once = parseLines(await build.run(['--once'], { input, program }));
     return {
       results,
       cells: shapeOf(...once),
