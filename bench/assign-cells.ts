@@ -1,5 +1,5 @@
-// `headgate assign --cells`: reads one benchmark case (a "cell") per line, runs its assignor and
-// prints one result per line, as JSON. test/oracle/README-assign.md describes both formats.
+// Reads one benchmark case (a "cell") per line, runs its assignor and prints one result per line,
+// as JSON. test/oracle/README-assign.md describes both formats.
 
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';

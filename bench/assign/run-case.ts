@@ -40,7 +40,7 @@ export type CaseOptions = {
   readonly modules?: AssignorModules;
 };
 
-/** One line of output of `headgate assign --cells`. The property names are public JSON keys. */
+/** One line of output of `assign-cells.ts`. Kafka's oracle prints the same keys. */
 export type CaseResult = AssignorOutput & {
   /** The name of the case. */
   readonly cell: string;

@@ -13,15 +13,6 @@ export const BENCHMARKS: Readonly<Record<string, string>> = {
 
 /** Runs a benchmark in a child process, so that the CLI does not affect the measurement. */
 export async function runBenchmark(name: string, args: readonly string[]): Promise<void> {
-  await runProgram(name, args);
-}
-
-/** Runs `assign --cells` in a child process that shares standard input and output. */
-export async function runAssignBatch(args: readonly string[]): Promise<void> {
-  await runProgram('assign-cells', args);
-}
-
-async function runProgram(name: string, args: readonly string[]): Promise<void> {
   const program = fileURLToPath(new URL(`../../bench/${name}.js`, import.meta.url));
   if (!existsSync(program))
     throw new CommandError(`Cannot find ${program}. Run "npm run build" first.`);

@@ -91,12 +91,6 @@ describe('the headgate executable', function () {
     expect(wrong.err).to.match(/^Cannot use --seconds "x": .*\n$/);
   });
 
-  it('takes a duration for the batch timings, and warns of other text', async () => {
-    const { code, err } = await run('assign', '--cells', '--warm', '1m', '--measure', 'soon');
-    expect(code).to.equal(0);
-    expect(err).to.match(/^Warning: --measure counts as 0\. .*\n$/);
-  });
-
   it('serves until SIGTERM and locks its store', () =>
     inTemporaryFolder(async (folder) => {
       const store = join(folder, 'data');

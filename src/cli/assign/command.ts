@@ -1,10 +1,9 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { type AssignorModule, parseModuleEntries } from '../../config/assignor-modules.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import type { NewMember, ProblemEdits } from '../../problem/edit-problem.ts';
 import { PROBLEM_STANDBYS_MAX, TAG_KEYS_MAX } from '../../problem/read-problem-file.ts';
 import { INT64_MAX } from '../../problem/validators.ts';
-import { runAssignBatch } from '../bench.ts';
 import type { CommandIo } from '../command-io.ts';
 import {
   adminOption,
@@ -13,14 +12,12 @@ import {
   parsePositiveInteger,
   RepeatableOption,
 } from '../flags.ts';
-import { DURATION_FORMS, parseDurationMs } from '../parse-time.ts';
 import { assign } from './assign.ts';
 
 type Flags = {
   readonly problem?: string;
   readonly group?: string;
   readonly admin: HostPort;
-  readonly cells?: true;
   readonly assignor?: readonly string[];
   readonly module?: readonly AssignorModule[];
   readonly compare?: true;
@@ -34,30 +31,9 @@ type Flags = {
   readonly tags?: readonly string[];
   readonly lag?: string;
   readonly tasks?: NonNullable<ProblemEdits['tasks']>;
-  readonly once?: true;
-  readonly assignment?: true;
-  readonly warm?: string;
-  readonly measure?: string;
 };
 
 const DEFAULT_MOVES_LIMIT = 50;
-const NON_BATCH_FLAGS: (keyof Flags)[] = [
-  'problem',
-  'group',
-  'assignor',
-  'module',
-  'compare',
-  'json',
-  'write',
-  'standbys',
-  'tags',
-  'lag',
-  'tasks',
-  'removeProcess',
-  'removeMember',
-  'addMember',
-];
-const BATCH_ONLY_FLAGS = ['once', 'assignment', 'warm', 'measure'] as const;
 const EXAMPLES = `
 Examples:
   Show what a rebalance would move now:
@@ -96,19 +72,13 @@ export function addAssignCommand(program: Command, io: CommandIo): void {
     )
     .option('--write <file>', 'save the problem, including simulated changes');
   addEditOptions(command);
-  addBatchOptions(command);
   command.addHelpText('after', EXAMPLES).action((flags: Flags) => {
-    if (flags.cells === true) return runBatch(flags, io);
-    const misplaced = BATCH_ONLY_FLAGS.find((flag) => flags[flag] !== undefined);
-    if (misplaced !== undefined) {
-      return command.error(`error: option '--${misplaced}' requires --cells`);
-    }
     if (flags.problem !== undefined && flags.group !== undefined) {
       return command.error('error: --problem and --group cannot be used together');
     }
     if (flags.group === '') return command.error('error: --group requires a group id');
     if (flags.problem === undefined && flags.group === undefined) {
-      return command.error('error: one of --problem, --group or --cells is required');
+      return command.error('error: one of --problem or --group is required');
     }
     return run(flags, io);
   });
@@ -151,21 +121,6 @@ function repeatableOption<T>(
   return new RepeatableOption(flags, `${description} (repeatable)`).argParser(parse);
 }
 
-function addBatchOptions(command: Command): void {
-  command
-    .optionsGroup('Batch timing:')
-    .addOption(
-      new Option(
-        '--cells',
-        'read one JSON problem per line from standard input and print timings',
-      ).conflicts(NON_BATCH_FLAGS),
-    )
-    .option('--once', 'with --cells, print each assignment without timing it')
-    .option('--assignment', 'with --cells, print the assignment as well as the timings')
-    .option('--warm <seconds>', 'with --cells, CPU time to warm up before each measurement')
-    .option('--measure <seconds>', 'with --cells, CPU time for each measurement');
-}
-
 function run(flags: Flags, io: CommandIo): Promise<void> {
   const { problem, group, admin, assignor, standbys } = flags;
   const edits: ProblemEdits = {
@@ -190,23 +145,6 @@ function run(flags: Flags, io: CommandIo): Promise<void> {
     },
     io,
   );
-}
-
-function runBatch({ once, assignment, warm, measure }: Flags, io: CommandIo): Promise<void> {
-  const inSeconds = (flag: string, text: string | undefined): readonly string[] => {
-    if (text === undefined) return [];
-    const durationMs = parseDurationMs(text);
-    if (durationMs !== undefined) return [flag, String(durationMs / 1_000)];
-    if (Number.isNaN(Number(text)))
-      io.err(`Warning: ${flag} counts as 0. Expected a number of seconds, or ${DURATION_FORMS}.\n`);
-    return [flag, text];
-  };
-  return runAssignBatch([
-    ...(once === true ? ['--once'] : []),
-    ...(assignment === true ? ['--assignment'] : []),
-    ...inSeconds('--warm', warm),
-    ...inSeconds('--measure', measure),
-  ]);
 }
 
 function parseTags(text: string): readonly string[] {

@@ -231,14 +231,13 @@ describe('headgate assign', () => {
 
   it('exits with code 2 for invalid arguments', async () => {
     const cases: readonly (readonly [args: readonly string[], said: RegExp])[] = [
-      [[], /^error: one of --problem, --group or --cells is required\n/],
+      [[], /^error: one of --problem or --group is required\n/],
       [['--group', ''], /^error: --group requires a group id\n/],
       [['--problem', 'x', '--write', '-'], /^error: --write needs a file name\./],
       [
         ['--problem', file, '--group', 'g'],
         /^error: --problem and --group cannot be used together\n/,
       ],
-      [['--problem', file, '--once'], /^error: option '--once' requires --cells\n/],
       [['--problem', file, '--module', 'x'], /invalid\. "x" is not of the form name=path\.\n/],
       [['--problem', file, '--module', 'a b=x'], /invalid\. "a b" is not a valid name /],
       [
@@ -250,7 +249,6 @@ describe('headgate assign', () => {
         /invalid\. "x" appears more than once\.\n/,
       ],
       [['--problem', file, '--add-member', 'c,zone'], /Expected \[ID\]\[@PROCESS\]\[,TAG=VALUE/],
-      [['--cells', '--standbys', '1'], /'--cells' cannot be used with option '--standbys/],
       [['--problem', file, '--assignor', 'x'], /^Unknown assignor "x"\. Use one of sticky, /],
       [
         ['--problem', file, '--standbys', '-1'],
