@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { directProperties } from '../../test/support/direct/java-library.ts';
 import { ambientEnvironment } from '../../test/support/headgate-process.ts';
-import type { Release } from '../../test/support/released-build.ts';
 import { type Case, stateBytesOf } from './case.ts';
 import { Gateway } from './gateway.ts';
 import type { Host } from './host.ts';
@@ -27,8 +26,8 @@ const CAP_S = { withDrain: 700, other: 300 };
 
 export type RunOptions = TestbedOptions & {
   readonly mainFile: string;
-  /** The entry points of the releases that the cases name. */
-  readonly releasedMainFiles: ReadonlyMap<Release, string>;
+  /** The entry point of the last release, if a case runs it. */
+  readonly releasedMainFile: string | undefined;
   readonly headgateSettings: readonly string[];
   readonly beforeStop: string | undefined;
   readonly capS: number | undefined;
@@ -406,9 +405,8 @@ export class Application implements Steps {
   }
 
   get #mainFile(): string {
-    const { mainFile, releasedMainFiles } = this.#run.options;
-    const { release } = this.case;
-    return (release && releasedMainFiles.get(release)) ?? mainFile;
+    const { mainFile, releasedMainFile = mainFile } = this.#run.options;
+    return this.case.isReleased ? releasedMainFile : mainFile;
   }
 
   get #victimHost(): Host {

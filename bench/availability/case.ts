@@ -1,4 +1,4 @@
-import { ALL_RELEASES, type Release } from '../../test/support/released-build.ts';
+import { LAST_RELEASE } from '../../test/support/released-build.ts';
 import { UsageError } from '../lib/command-line.ts';
 import { DIRECT_EXAMPLE, type ExampleDeployment, GATEWAY_EXAMPLE } from './example-deployment.ts';
 import { TASKS } from './measurement.ts';
@@ -28,7 +28,7 @@ const MODIFIERS: Readonly<Record<string, RegExp>> = {
   leave: /^(true|false)$/,
   tuned: /^true$/,
   rate: /^(2|4|5|10|20)$/,
-  release: new RegExp(`^(${ALL_RELEASES.join('|')})$`),
+  release: new RegExp(`^${LAST_RELEASE}$`),
 };
 
 /** The client settings that docs/placement.md recommends for short handovers. */
@@ -40,17 +40,11 @@ export const TAKEOVER_TIMEOUT = { 'streams.takeover.timeout.ms': 4000 } as const
 /** The group config that extends the takeover timeout to tasks without a standby. */
 export const OPTIONAL_STANDBY = { 'streams.takeover.standby.required': false } as const;
 
-/** The group configs for faster takeovers on a release that has no takeover timeout. */
+/** The group configs for faster takeovers in a group that has no takeover timeout. */
 export const SHORT_HEARTBEATS = {
   'streams.heartbeat.interval.ms': 1000,
   'streams.disconnect.timeout.ms': 3000,
 } as const;
-
-const headgateTuning = (groupConfig: Readonly<Record<string, number>>): string[] => [
-  'standbys=1',
-  ...Object.entries(groupConfig).map((entry) => entry.join('=')),
-  ...SHORT_HANDOVERS,
-];
 
 /** What `tuned=true` stands for. A group can set all of this on a server with default settings. */
 const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
@@ -59,9 +53,12 @@ const TUNING: Readonly<Record<Coordinator, readonly string[]>> = {
     ...['standbys=1', 'leave=true', 'heartbeat.interval.ms=1000', 'session.timeout.ms=6000'],
     ...['probing.rebalance.interval.ms=60000', ...SHORT_HANDOVERS],
   ],
-  headgate: headgateTuning(TAKEOVER_TIMEOUT),
+  headgate: [
+    'standbys=1',
+    ...Object.entries(TAKEOVER_TIMEOUT).map((entry) => entry.join('=')),
+    ...SHORT_HANDOVERS,
+  ],
 };
-const RELEASES_WITHOUT_TAKEOVERS = ALL_RELEASES.slice(0, ALL_RELEASES.indexOf('ac2a8417'));
 
 /** Input records per second and task. */
 export const DEFAULT_RATE = 2;
@@ -78,8 +75,8 @@ export type Case = {
   /** Cases with different labels run in different batches. */
   readonly label: string;
   readonly isTuned: boolean;
-  /** The released commit that runs as the gateway, in place of the build under test. */
-  readonly release: Release | undefined;
+  /** Whether the last release runs as the gateway, in place of the build under test. */
+  readonly isReleased: boolean;
   readonly isDirect: boolean;
   readonly rate: number;
   /** Further input records per second and task, which update the store and have no output. */
@@ -161,11 +158,7 @@ export function parseCase(title: string): Case {
   const headgateSettings: Record<string, string> = {};
   const properties: Record<string, string> = {};
   const isTuned = modifiers.includes('tuned=true');
-  const lacksTakeovers = RELEASES_WITHOUT_TAKEOVERS.some((id) =>
-    modifiers.includes(`release=${id}`),
-  );
-  const tuning = lacksTakeovers ? headgateTuning(SHORT_HEARTBEATS) : TUNING[coordinator];
-  for (const modifier of [...(isTuned ? tuning : []), ...modifiers]) {
+  for (const modifier of [...(isTuned ? TUNING[coordinator] : []), ...modifiers]) {
     const [key = '', value] = modifier.split(/=(.*)/);
     if (value === undefined) throw invalid(`expected KEY=VALUE instead of "${modifier}"`);
     if (key.startsWith('streams.')) groupConfig[key] = value;
@@ -177,11 +170,11 @@ export function parseCase(title: string): Case {
     else throw invalid(`${key} must match ${MODIFIERS[key]?.source}`);
   }
   const drain = own['drain'] as Case['drain'];
-  const release = own['release'] as Case['release'];
+  const isReleased = 'release' in own;
   const isDirect = 'direct' in own;
   if (
     coordinator !== 'headgate' &&
-    (drain || release || isDirect || Object.keys(headgateSettings).length > 0)
+    (drain || isReleased || isDirect || Object.keys(headgateSettings).length > 0)
   )
     throw invalid(
       'only the headgate arm has a drain, a release, direct mode and Headgate settings',
@@ -217,7 +210,7 @@ export function parseCase(title: string): Case {
     coordinator,
     label,
     isTuned,
-    release,
+    isReleased,
     isDirect,
     rate: Number(own['rate'] ?? DEFAULT_RATE),
     bulkRate: Number(own['bulk'] ?? 0),

@@ -33,7 +33,7 @@ function eventsOf(comparisons: readonly Comparison[]): ChartEvent[] {
       throw new Error(`Cannot draw the chart: several runs have the scenario ${scenario}`);
     const { arms = [], baseline } = found[0] ?? {};
     const own = leastPaused(
-      arms.filter(({ spec }) => spec.coordinator === 'headgate' && !spec.release),
+      arms.filter(({ spec }) => spec.coordinator === 'headgate' && !spec.isReleased),
     );
     return baseline && own ? [{ heading, arms: [baseline, own] }] : [];
   });

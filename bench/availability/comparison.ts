@@ -1,5 +1,6 @@
 // Sets the arms of each operation side by side, and compares Headgate with the best of Kafka's.
 
+import { LAST_RELEASE } from '../../test/support/released-build.ts';
 import { formatNumber } from '../lib/output.ts';
 import {
   type Case,
@@ -56,7 +57,7 @@ export function nameOf(spec: Case): string {
     ...settingsOf(spec),
   ].filter(Boolean);
   return [
-    COORDINATOR_NAMES[coordinator] + (spec.release ? ` ${spec.release}` : ''),
+    COORDINATOR_NAMES[coordinator] + (spec.isReleased ? ` ${LAST_RELEASE}` : ''),
     spec.isDirect && 'direct mode',
     settings.join(', ') || 'defaults',
     isPatient(spec) && 'waiting for balance',

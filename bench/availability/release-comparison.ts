@@ -1,5 +1,6 @@
-// Compares each Headgate arm with the same arm on a released commit, and in direct mode.
+// Compares each Headgate arm with the same arm on the last release, and in direct mode.
 
+import { LAST_RELEASE } from '../../test/support/released-build.ts';
 import { formatNumber } from '../lib/output.ts';
 import { type Cell, formatCell, formatTitle, markdownTable, type Row } from './table.ts';
 
@@ -10,19 +11,18 @@ const HANDOVER_FACTOR = 1.2;
 
 type Pair = { readonly row: Row; readonly subject: Cell; readonly reference: Cell };
 
-/** Returns a table for each release and for direct mode, and whether every row is within its limit. */
-export function compareWithReleases(rows: readonly Row[]): {
+/** Returns tables for the last release and for direct mode, and whether every row is within its limit. */
+export function compareWithRelease(rows: readonly Row[]): {
   text: string;
   isWithinLimits: boolean;
 } {
-  const releases = [...new Set(rows.flatMap((row) => [...row.releases.keys()]))];
-  const tables = releases.flatMap((release) => {
-    const pairs = rows.flatMap((row) => {
-      const reference = row.releases.get(release);
-      return reference === undefined ? [] : { row, subject: row.headgate, reference };
-    });
-    return [compare(['Headgate', release], pairs), ...compareHandovers(release, pairs)];
-  });
+  const released = rows
+    .filter((row) => row.released.groups > 0)
+    .map((row) => ({ row, subject: row.headgate, reference: row.released }));
+  const tables =
+    released.length === 0
+      ? []
+      : [compare(['Headgate', LAST_RELEASE], released), ...compareHandovers(released)];
   const direct = rows
     .filter((row) => row.direct.groups > 0 && row.headgate.groups > 0)
     .map((row) => ({
@@ -60,7 +60,7 @@ function compare(names: readonly [subject: string, reference: string], pairs: re
 }
 
 /** Returns no table if the release has no timed handover. */
-function compareHandovers(release: string, pairs: readonly Pair[]) {
+function compareHandovers(pairs: readonly Pair[]) {
   let isWithinLimits = true;
   const lines = pairs.flatMap(({ row, subject, reference }) => {
     if (reference.handovers === undefined) return [];
@@ -71,7 +71,7 @@ function compareHandovers(release: string, pairs: readonly Pair[]) {
     const figures = [...medians, limit].map((value) => formatNumber(value, 2));
     return [[formatTitle(row), ...figures, isWithin ? 'yes' : 'NO']];
   });
-  const header = ['Median handover in seconds', 'Headgate', release, 'Limit', 'Within it'];
+  const header = ['Median handover in seconds', 'Headgate', LAST_RELEASE, 'Limit', 'Within it'];
   return lines.length === 0 ? [] : [{ text: markdownTable(header, lines), isWithinLimits }];
 }
 

@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { drawChart } from './chart.ts';
 import { comparisonsOf, formatComparisons } from './comparison.ts';
-import { compareWithReleases } from './release-comparison.ts';
+import { compareWithRelease } from './release-comparison.ts';
 import { type Outcome, rowsOf } from './table.ts';
 
 const USAGE = 'Usage: npm run bench:availability:report -- RESULTS.json... [--chart FILE.svg]';
@@ -33,7 +33,7 @@ try {
   const rows = rowsOf(outcomes);
   if (rows.length === 0) throw new Error('The results have no Headgate case to compare');
   const comparisons = comparisonsOf(outcomes);
-  const limits = compareWithReleases(rows);
+  const limits = compareWithRelease(rows);
   process.stdout.write([formatComparisons(comparisons), limits.text].filter(Boolean).join('\n'));
   if (!limits.isWithinLimits) process.exitCode = 1;
   for (const outcome of outcomes.flat()) {

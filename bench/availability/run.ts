@@ -8,7 +8,7 @@ import { errorMessage } from '../../machines/lib/error-message.ts';
 import { onStopSignal } from '../../src/lib/on-stop-signal.ts';
 import { mainFile } from '../../test/support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
-import { type Release, releasedMainFile } from '../../test/support/released-build.ts';
+import { releasedMainFile } from '../../test/support/released-build.ts';
 import { UsageError } from '../lib/command-line.ts';
 import { describeMachine } from '../lib/output.ts';
 import type { CaseResult, RunOptions } from './application.ts';
@@ -130,9 +130,6 @@ async function main(): Promise<number> {
     return 0;
   }
   const concurrency = integer(flags, 'concurrency') ?? THREADS_PER_CORE * availableParallelism();
-  const releasedMainFiles = new Map<Release, string>();
-  for (const { release } of cases)
-    if (release !== undefined) releasedMainFiles.set(release, await releasedMainFile(release));
   const options: RunOptions = {
     port: integer(flags, 'port') ?? 29_000,
     records: integer(flags, 'records') ?? 100_000,
@@ -143,7 +140,9 @@ async function main(): Promise<number> {
     keep: flags.keep,
     savesCpu: flags.summary === true,
     mainFile: flags.headgate ?? mainFile,
-    releasedMainFiles,
+    releasedMainFile: cases.some(({ isReleased }) => isReleased)
+      ? await releasedMainFile()
+      : undefined,
     headgateSettings: flags.set ?? [],
     beforeStop: flags['before-stop'],
   };

@@ -57,8 +57,8 @@ export type Row = {
   readonly headgate: Cell;
   /** The same case in direct mode. */
   readonly direct: Cell;
-  /** The same case on each release that ran it. */
-  readonly releases: ReadonlyMap<string, Cell>;
+  /** The same case on the last release. */
+  readonly released: Cell;
 };
 
 /** A pause starts with the first input that waits, so this rate understates it by at most 100 ms. */
@@ -105,20 +105,16 @@ export const rankOf = ({ scenario }: Case): number => Object.keys(OPERATIONS).in
 export function rowsOf(runs: readonly (readonly Outcome[])[]): Row[] {
   const rows = runs.flatMap((outcomes) => {
     const entries = entriesOf(outcomes).filter(({ spec }) => spec.coordinator === 'headgate');
-    const headgate = entries.filter(({ spec }) => !spec.release);
+    const headgate = entries.filter(({ spec }) => !spec.isReleased);
     const specs = new Map(headgate.map(({ spec }) => [titleOf(spec), spec]));
     return [...specs].map(([title, spec]) => {
       const own = headgate.filter((entry) => titleOf(entry.spec) === title);
-      const released = entries.filter((entry) => titleOf(entry.spec) === title);
-      const releases = [...new Set(released.flatMap((entry) => entry.spec.release ?? []))];
+      const released = entries.filter(
+        (entry) => entry.spec.isReleased && titleOf(entry.spec) === title,
+      );
       return {
         spec,
-        releases: new Map(
-          releases.map((release) => [
-            release,
-            cellOf(released.filter((entry) => entry.spec.release === release)),
-          ]),
-        ),
+        released: cellOf(released),
         operation: operationOf(spec),
         variant: variantOf(spec),
         headgate: cellOf(own.filter((entry) => !entry.spec.isDirect)),
@@ -140,9 +136,8 @@ export function rowsOf(runs: readonly (readonly Outcome[])[]): Row[] {
 const titleOf = (spec: Case) => `${operationOf(spec)}; ${variantOf(spec)}`;
 
 /** Returns the case with no other setting than `tuned=true`, or undefined if it is not tuned. */
-export function tuningOf({ scenario, coordinator, isTuned, release }: Case): Case | undefined {
-  const build = release ? `+release=${release}` : '';
-  return isTuned ? parseCase(`${scenario}:${coordinator}${build}+tuned=true`) : undefined;
+export function tuningOf({ scenario, coordinator, isTuned }: Case): Case | undefined {
+  return isTuned ? parseCase(`${scenario}:${coordinator}+tuned=true`) : undefined;
 }
 
 /** Returns the settings of an arm that have no shorthand and are not part of its tuning, as `KEY=VALUE`. */

@@ -5,7 +5,7 @@ import { AdminClient } from '../../src/client/admin.ts';
 import { crc32c } from '../../src/wire/crc32c.ts';
 import { HeadgateProcess, mainFile } from '../../test/support/headgate-process.ts';
 import { freePorts } from '../../test/support/oracle.ts';
-import { LAST_RELEASE, releasedMainFile } from '../../test/support/released-build.ts';
+import { releasedMainFile } from '../../test/support/released-build.ts';
 import { WireClient } from '../../test/support/server/wire-client.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
 import { waitFor } from '../../test/support/wait-for.ts';
@@ -34,7 +34,7 @@ with default settings. The checksum covers a response with the endpoint map, and
 
 await runBench('endpoints', { options, notes }, async ({ instances, replacements, json }) => {
   const results = [];
-  for (const main of [await releasedMainFile(LAST_RELEASE), mainFile]) {
+  for (const main of [await releasedMainFile(), mainFile]) {
     results.push(
       await withCoordinator(main, async (deployment) => ({
         checksum: await checksumOfMap(deployment),

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { formatHostPort } from '../../src/lib/host-port.ts';
-import { LAST_RELEASE, releasedMainFile } from '../../test/support/released-build.ts';
+import { releasedMainFile } from '../../test/support/released-build.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
 import { countOption, flagOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { printResults } from '../lib/output.ts';
@@ -36,7 +36,7 @@ await runBench('fleet-start', { options, notes }, async ({ groups, pairs, statef
       undefined,
       main,
     );
-  const released = await releasedMainFile(LAST_RELEASE);
+  const released = await releasedMainFile();
   const quantiles = await inTemporaryFolder((folder) =>
     withTarget(released, (a) =>
       withTarget(undefined, (b) =>

@@ -75,11 +75,11 @@ export async function searchApplications(
 async function runBatch(
   runner: CaseRunner,
   seeds: readonly number[],
-  { release, isSecured }: RunnerOptions,
+  { isReleased, isSecured }: RunnerOptions,
   tally: Tally,
 ): Promise<void> {
   const results = await runner.run(seeds.map(generateCase));
-  const options = `${release ? ` --release ${release}` : ''}${isSecured ? ' --secured' : ''}`;
+  const options = `${isReleased ? ' --release' : ''}${isSecured ? ' --secured' : ''}`;
   const [{ spec, voidReason } = {}] = results;
   if (voidReason !== undefined) {
     const flags = `--applications ${seeds.length} --seed ${seeds[0]}`;

@@ -13,13 +13,11 @@ import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-fault
 import {
   type BenchOption,
   choiceListOption,
-  choiceOption,
   countOption,
   flagOption,
   runBench,
   UsageError,
 } from '../../bench/lib/command-line.ts';
-import { RELEASES } from '../support/released-build.ts';
 import { missingPrerequisite, searchApplications } from './search-applications.ts';
 import { MODELS, type ModelName, searchModels } from './search-models.ts';
 import { searchVerdicts } from './search-verdicts.ts';
@@ -56,7 +54,7 @@ const options = {
     'check the diagnosis of this many applications instead',
     SEED_MAX,
   ),
-  release: choiceOption(RELEASES, undefined, 'run the applications against this release'),
+  release: flagOption('run the applications against the last release'),
   secured: flagOption('run the applications on three brokers with TLS and SASL'),
   seed: countOption(undefined, 'the first seed', SEED_MAX),
 };
@@ -91,7 +89,7 @@ await runBench('search', { options, notes }, async (values) => {
   const namesModels = values.models !== undefined || values.seeds !== undefined;
   const hasModels = namesModels || values.applications === undefined;
   const hasApplications = !namesModels || values.applications !== undefined;
-  if (values.release !== undefined && hasModels)
+  if (values.release && hasModels)
     throw new UsageError(
       'The models cannot run a release. Use --release with --applications only.',
     );
@@ -99,7 +97,7 @@ await runBench('search', { options, notes }, async (values) => {
     throw new UsageError(
       `The seeds from ${FIRST_OVERLAPPING_SEED} on have the fault overlapping, and no other. Search it by itself, with such a seed or without one.`,
     );
-  if (hasApplications && isOverlapping && (values.secured || values.release !== undefined))
+  if (hasApplications && isOverlapping && (values.secured || values.release))
     throw new UsageError('The fault overlapping cannot run with --secured or --release.');
   const faults = (isOverlapping ? ['overlapping'] : (values.faults ?? FAULT_KINDS)).filter(
     (kind) => !values.secured || !PLAINTEXT_FAULTS.some((plaintext) => plaintext === kind),
@@ -123,7 +121,7 @@ await runBench('search', { options, notes }, async (values) => {
   if (hasApplications)
     await searchApplications(
       limits(values.applications, isTimeShared),
-      { release: values.release, isSecured: values.secured, faults },
+      { isReleased: values.release, isSecured: values.secured, faults },
       tally,
     );
   report();

@@ -9,7 +9,7 @@ import { formatJournal } from '../../../src/cli/output/journal.ts';
 import { formatCursor, JOURNAL_START } from '../../../src/history/journal-cursor.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../../test/support/ha/instance-set.ts';
 import { mainFile } from '../../../test/support/headgate-process.ts';
-import { type Release, releasedMainFile } from '../../../test/support/released-build.ts';
+import { releasedMainFile } from '../../../test/support/released-build.ts';
 import type { Testbed } from '../testbed.ts';
 import type { ApplicationCase, BrokerVersion, HeadgateFault } from './application-case.ts';
 import {
@@ -45,8 +45,8 @@ export type CaseResult = Verdict & {
 };
 
 export type RunnerOptions = {
-  /** Replaces the Headgate of this checkout. */
-  readonly release?: Release | undefined;
+  /** The last release replaces the Headgate of this checkout. */
+  readonly isReleased?: boolean;
   /** Three brokers with TLS, SASL and ACLs replace the plaintext broker. */
   readonly isSecured?: boolean;
   /** Three plaintext brokers replace it, as the fault `overlapping` needs. */
@@ -60,7 +60,7 @@ export class CaseRunner {
   readonly #testbed: Testbed;
   readonly #instances: InstanceSet;
   readonly #brokers: Brokers;
-  readonly #release: Release | undefined;
+  readonly #isReleased: boolean;
   readonly #keepsAllLogs: boolean;
   #hasFailures = false;
   /** False until a batch has ended, so that an error or an interruption keeps the logs too. */
@@ -70,7 +70,7 @@ export class CaseRunner {
     this.#testbed = brokers.testbed;
     this.#brokers = brokers;
     this.#instances = instances;
-    this.#release = options.release;
+    this.#isReleased = options.isReleased ?? false;
     this.#keepsAllLogs = options.keepsAllLogs ?? false;
   }
 
@@ -116,21 +116,15 @@ export class CaseRunner {
       testbed: this.#testbed,
       bootstrap: this.#instances.bootstrap,
       admin: this.#instances.adminAddress(ADMIN_HOST),
-      mainFile: this.#release === undefined ? mainFile : await releasedMainFile(this.#release),
+      mainFile: this.#isReleased ? await releasedMainFile() : mainFile,
       security: this.#brokers.security,
     };
-    // The earlier releases are compared in the mode that they were built for, and have no takeover timeout.
-    const specs = batch.map((spec) =>
-      this.#release
-        ? { ...spec, mode: 'gateway' as const, hasTakeoverTimeout: false, isStandbyOptional: false }
-        : spec,
-    );
-    for (const version of new Set(specs.map(({ clientVersion }) => clientVersion)))
+    for (const version of new Set(batch.map(({ clientVersion }) => clientVersion)))
       await this.#testbed.fetchKafka(version);
-    for (const { id } of specs) await this.#brokers.authorize(id);
+    for (const { id } of batch) await this.#brokers.authorize(id);
     const results = await (fault.lanes === undefined
-      ? this.#runRounds(specs, fault, environment)
-      : this.#runOverlapping(specs, fault.lanes, environment));
+      ? this.#runRounds(batch, fault, environment)
+      : this.#runOverlapping(batch, fault.lanes, environment));
     this.#isComplete = true;
     return results;
   }
@@ -312,9 +306,9 @@ export class CaseRunner {
   async #startHeadgate(...hosts: readonly string[]): Promise<void> {
     // An instance that starts now would outlive the run.
     if (this.#testbed.isInterrupted) throw new Error('The run was interrupted');
-    return this.#release === undefined
-      ? this.#instances.start(...hosts)
-      : this.#instances.startReleased(...hosts);
+    return this.#isReleased
+      ? this.#instances.startReleased(...hosts)
+      : this.#instances.start(...hosts);
   }
 }
 

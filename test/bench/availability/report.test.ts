@@ -6,9 +6,10 @@ import {
   formatComparisons,
   ratioOf,
 } from '../../../bench/availability/comparison.ts';
-import { compareWithReleases } from '../../../bench/availability/release-comparison.ts';
+import { compareWithRelease } from '../../../bench/availability/release-comparison.ts';
 import { SUITES } from '../../../bench/availability/suites.ts';
 import { type Outcome, rowsOf } from '../../../bench/availability/table.ts';
+import { LAST_RELEASE } from '../../support/released-build.ts';
 
 function outcome(title: string, pauseTaskS: number, other: Partial<Outcome> = {}): Outcome {
   const { scenario, arm } = parseCase(title);
@@ -71,12 +72,12 @@ describe('the availability report', () => {
   });
 
   it('keeps arms apart that differ in any setting', () => {
-    const arms = ['', '+direct=true', '+release=489bb8ff', '+headgate.a.b=1', '+tuned=true'];
+    const arms = ['', '+direct=true', `+release=${LAST_RELEASE}`, '+headgate.a.b=1', '+tuned=true'];
     const titles = [...arms, '+tuned=true+poll.ms=5', '+tuned=true+standbys=2'];
     const [comparison] = comparisonsOf([titles.map((arm) => outcome(`kill:headgate${arm}`, 1))]);
     expect(comparison?.arms.map(({ name }) => name)).to.have.members([
       ...['Headgate, a standby', 'Headgate, direct mode, a standby'],
-      ...['Headgate 489bb8ff, a standby', 'Headgate, a standby, a.b=1', 'Headgate, tuned'],
+      ...[`Headgate ${LAST_RELEASE}, a standby`, 'Headgate, a standby, a.b=1', 'Headgate, tuned'],
       ...['Headgate, tuned, poll.ms=5', 'Headgate, tuned, 2 standbys'],
     ]);
   });
@@ -250,7 +251,7 @@ describe('the availability report', () => {
     const freezes = [
       outcome('freeze:kafka-classic', 10, { balancedS: null }),
       outcome('freeze:headgate', 20),
-      outcome('freeze:headgate+release=5cdea609', 5),
+      outcome(`freeze:headgate+release=${LAST_RELEASE}`, 5),
     ];
     const svg = drawChart(comparisonsOf([restarts, surges, freezes]), '<caption>');
     expect(barsOf(svg)).to.deep.equal([
@@ -292,11 +293,11 @@ describe('the availability report', () => {
 
 describe('the comparison with a release', () => {
   const compare = (title: string, own: number, released: number, other: Partial<Outcome> = {}) =>
-    compareWithReleases(
+    compareWithRelease(
       rowsOf([
         [
           outcome(title, own, other),
-          outcome(`${title}+release=ac4f76cc`, released, { unmovedPauseTaskS: 2.5 }),
+          outcome(`${title}+release=${LAST_RELEASE}`, released, { unmovedPauseTaskS: 2.5 }),
         ],
       ]),
     );
@@ -304,7 +305,7 @@ describe('the comparison with a release', () => {
   it('shows both builds, with the short pauses of unmoved tasks', () => {
     const { text } = compare('scale-out:headgate+rate=10', 3, 2, { unmovedPauseTaskS: 0.3 });
     expect(text.split('\n')).to.deep.equal([
-      '| Operation | Headgate | ac4f76cc | Limit | Within it | Unmoved tasks, Headgate | Unmoved tasks, ac4f76cc |',
+      `| Operation | Headgate | ${LAST_RELEASE} | Limit | Within it | Unmoved tasks, Headgate | Unmoved tasks, ${LAST_RELEASE} |`,
       '|---|--:|--:|--:|--:|--:|--:|',
       '| Scale-out (10 records per second) | 3 | 2 | 7.0 | yes | 0.3 | 2.5 |',
       '',
@@ -313,7 +314,7 @@ describe('the comparison with a release', () => {
 
   it('compares direct mode with the gateway in a table of its own', () => {
     const outcomes = [outcome('kill:headgate', 40), outcome('kill:headgate+direct=true', 51)];
-    const { text, isWithinLimits } = compareWithReleases(rowsOf([outcomes]));
+    const { text, isWithinLimits } = compareWithRelease(rowsOf([outcomes]));
     expect(text).to.match(
       /^\| Operation \| Direct mode \| Gateway \|.*\| 51 \| 40 \| 50.0 \| NO /s,
     );
@@ -322,7 +323,7 @@ describe('the comparison with a release', () => {
 
   it('sets no limit for a direct arm that did not run through the gateway', () => {
     const rows = rowsOf([[outcome('deployment:headgate+direct=true+drain=call', 1)]]);
-    expect(compareWithReleases(rows)).to.deep.equal({ text: '', isWithinLimits: true });
+    expect(compareWithRelease(rows)).to.deep.equal({ text: '', isWithinLimits: true });
   });
 
   for (const [title, released, limit] of [
@@ -341,8 +342,8 @@ describe('the comparison with a release', () => {
   it('allows a median handover that is 20% longer, and fails without one', () => {
     const isWithin = (...pauses: number[]) => {
       const title = 'scale-in:headgate+drain=true+rate=10';
-      const released = outcome(`${title}+release=489bb8ff`, 0, timed(0.5, 1, 1.1));
-      return compareWithReleases(rowsOf([[outcome(title, 0, timed(...pauses)), released]]))
+      const released = outcome(`${title}+release=${LAST_RELEASE}`, 0, timed(0.5, 1, 1.1));
+      return compareWithRelease(rowsOf([[outcome(title, 0, timed(...pauses)), released]]))
         .isWithinLimits;
     };
     expect([isWithin(1.2), isWithin(1.21), isWithin()]).to.deep.equal([true, false, false]);
@@ -356,7 +357,7 @@ describe('the comparison with a release', () => {
     const rowsIn = (suite: string) =>
       rowsOf([SUITES[suite]?.map((title) => outcome(title, 1)) ?? []]);
     const compared = rowsIn('release').filter(
-      ({ variant, releases }) => variant === '' && releases.size === 1,
+      ({ variant, released }) => variant === '' && released.groups > 0,
     );
     expect(compared.map(({ operation }) => operation)).to.deep.equal(
       rowsIn('headline').map(({ operation }) => operation),
@@ -390,25 +391,20 @@ describe('an availability case', () => {
     });
   });
 
-  it('tunes a release with the configs that it has, and compares it with this build', () => {
-    const [own, released] = [
-      'kill:headgate+tuned=true',
-      'kill:headgate+tuned=true+release=5cdea609',
-    ];
-    expect(parseCase(`${own}+release=ac2a8417`).groupConfig).to.deep.equal({
+  it('tunes the release like this build, and compares the two', () => {
+    const own = 'kill:headgate+tuned=true';
+    const released = `${own}+release=${LAST_RELEASE}`;
+    expect(parseCase(released).groupConfig).to.deep.equal({
       'streams.takeover.timeout.ms': '4000',
     });
-    expect(parseCase(released).groupConfig).to.deep.equal({
-      'streams.heartbeat.interval.ms': '1000',
-      'streams.disconnect.timeout.ms': '3000',
-    });
-    expect(
-      compareWithReleases(rowsOf([[outcome(own, 14), outcome(released, 15)]])).text,
-    ).to.include('| Crash, one standby (tuned) | 14 | 15 |');
+    expect(compareWithRelease(rowsOf([[outcome(own, 14), outcome(released, 15)]])).text).to.include(
+      '| Crash, one standby (tuned) | 14 | 15 |',
+    );
   });
 
   for (const [title, message] of [
     ['constructor:headgate', 'the scenarios are'],
+    ['kill:headgate+release=489bb8ff', 'release must match'],
     ['kill:headgate+store=none', 'needs standbys=0'],
     ['kill:headgate+bulk=400+repartition=true', 'cannot be combined'],
     ['kill:kafka', 'an arm starts with'],
