@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import { extended } from '../support/extended.ts';
+import { extendedSuite } from '../support/extended.ts';
 import { FailoverRig } from '../support/ha/failover-rig.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { type KafkaCluster, startKafkaCluster } from '../support/kafka/cluster.ts';
 import { KAFKA_VERSION } from '../support/kafka/java-program.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
-import { ALL_RELEASES, type Release, skipWithoutRelease } from '../support/released-build.ts';
+import { skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const GROUP_ID = 'counts';
@@ -18,19 +18,13 @@ const STEPS = [
   [SECOND, 'startReleased'],
 ] as const;
 
-extended(() => {
-  for (const release of ALL_RELEASES)
-    describe(`a rolling upgrade from ${release} and a rollback, with default settings`, () =>
-      testRollingUpgrade(release));
-});
-
-function testRollingUpgrade(release: Release): void {
+extendedSuite('a rolling upgrade and a rollback, with default settings', () => {
   let cluster: KafkaCluster | undefined;
   let rig: FailoverRig | undefined;
   let instances: InstanceSet | undefined;
 
   before(function () {
-    skipWithoutRelease(this, release);
+    skipWithoutRelease(this);
     requireKafka(this);
     requireTools(this, 'haproxy');
   });
@@ -63,7 +57,7 @@ function testRollingUpgrade(release: Release): void {
 
     for (const [host, start] of STEPS) {
       expect(await instances.stop(host, 'SIGTERM')).to.equal(0);
-      await (start === 'start' ? instances.start(host) : instances.startReleased(host));
+      await instances[start](host);
       await instances.settled();
       await workload.catchUp();
       expect(await stableGroup(), `after ${start} on ${host}`).to.deep.equal(members);
@@ -71,4 +65,4 @@ function testRollingUpgrade(release: Release): void {
     const { actual, expected } = await workload.finish();
     expect(actual).to.deep.equal(expected);
   });
-}
+});

@@ -10,7 +10,6 @@ import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
 import { applicationAcls } from '../../support/kafka/secure-cluster.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
-import { skipWithoutRelease, TIMELINE_RELEASE } from '../../support/released-build.ts';
 import type { TestIdentity } from '../../support/security/certificates.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { Rollout, WAIT } from '../direct/rollout.ts';
@@ -89,15 +88,14 @@ extendedSuite('changes to a deployment with client keys', function () {
     expect(gateway.log().join('\n')).to.match(/CN=removed.*Authentication failed/);
   });
 
-  it('replaces the shared identity of release 0.8.0 one instance at a time', async function () {
-    skipWithoutRelease(this, TIMELINE_RELEASE);
+  it('replaces a shared identity one instance at a time', async () => {
     const site = currentSite();
     const [owner, stranger] = [site.enrol('shared'), site.enrol('stranger')];
     await site.cluster.addAcls('headgate', applicationAcls('shared', []));
     await site.cluster.addAcls('shared', [['READ', 'GROUP', 'shared-*']]);
     const gateway = await site.createInstances(['--set', 'gateway.allow.shared.identity=true']);
     const { set } = gateway;
-    await set.startReleased(FIRST, SECOND);
+    await set.start(FIRST, SECOND);
     await set.settled();
     const app = await site.application('shared', owner, gateway);
     await app.run('a', 'b');
@@ -110,7 +108,7 @@ extendedSuite('changes to a deployment with client keys', function () {
     const groupId =
       Array.from({ length: 100 }, (_, index) => `shared-${index}`).find((id) =>
         old?.shards.includes(shardOf(id, shards.length)),
-      ) ?? expect.fail('The earlier release has no shard');
+      ) ?? expect.fail('The instance with the shared identity has no shard');
     const heartbeat = async (identity: TestIdentity, host: string) => {
       const { port } = gateway.addresses[0] as HostPort;
       const connection = await site.connect(identity, { host, port });

@@ -15,7 +15,7 @@ import { podSettings } from '../../support/kubernetes/pod.ts';
 import { SECRETS, VARIANTS } from '../../support/kubernetes/samples.ts';
 import { freePorts, projectRoot } from '../../support/oracle.ts';
 import { requireTools } from '../../support/prerequisites.ts';
-import { DIRECT_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
+import { LAST_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
 import { createAuthority, writeIdentity } from '../../support/security/certificates.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -202,10 +202,10 @@ extended(() => {
         await server.run('kubectl', namespace, ['get', 'deployment/headgate', '--output=yaml']),
       );
 
-    it('updates the objects of release 0.3.0 in place, and keeps their settings', async function () {
-      skipWithoutRelease(this, DIRECT_RELEASE);
+    it('updates the objects of the last release in place, and keeps their settings', async function () {
+      skipWithoutRelease(this);
       const path = 'docs/examples/deployment/kubernetes.yaml';
-      const released = execFileSync('git', ['show', `${DIRECT_RELEASE}:${path}`], {
+      const released = execFileSync('git', ['show', `${LAST_RELEASE}:${path}`], {
         cwd: projectRoot,
         encoding: 'utf8',
       });

@@ -38,10 +38,14 @@ async function groupOn({ admin }: MeteredGateway, prefix: string): Promise<strin
   return ids.find((id) => owned.includes(shardOf(id, SHARDS))) ?? expect.fail('No shard');
 }
 
-/** Counts the connections on which a member has sent heartbeats to an instance. */
-function connectionCount({ meter }: MeteredGateway, { id }: DirectApplication, name: string) {
+/** Returns the connections on which a member has sent heartbeats to an instance. */
+function connectionsOf({ meter }: MeteredGateway, { id }: DirectApplication, name: string) {
   const traffic = meter.traffic(`${id}-${name}-`);
-  return traffic.filter(({ apis }) => apis.includes('StreamsGroupHeartbeat')).length;
+  return traffic.filter(({ apis }) => apis.includes('StreamsGroupHeartbeat'));
+}
+
+function connectionCount(instance: MeteredGateway, app: DirectApplication, name: string): number {
+  return connectionsOf(instance, app, name).length;
 }
 
 /** After the fault, both members must be in the group with their tasks, which must be able to move. */
@@ -119,19 +123,22 @@ export const FAILOVER = balanced(
   },
 );
 
-/** This needs a library that does not reconnect by itself after retriable errors. */
+/** The library replaces its connection after retriable errors, so only the instances' closes count. */
 export const ALL_CUT_OFF = balanced(
   'all-cut-off',
   'closes no connection while all instances are cut off from the brokers',
   async ({ app, owner, other }) => {
     const counts = () =>
       [owner, other].flatMap((instance) =>
-        ['a', 'b'].map((name) => connectionCount(instance, app, name)),
+        ['a', 'b'].map(
+          (name) =>
+            connectionsOf(instance, app, name).filter((each) => each.isClosedByServer).length,
+        ),
       );
     const before = counts();
     for (const { upstream } of [owner, other]) upstream.cutOff('');
     await sleep(TOTAL_CUT_MS);
-    expect(counts(), 'the connections').to.deep.equal(before);
+    expect(counts(), 'the closed connections').to.deep.equal(before);
     for (const { upstream } of [owner, other]) upstream.restore();
   },
 );

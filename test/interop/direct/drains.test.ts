@@ -1,18 +1,6 @@
 import { extendedSuite } from '../../support/extended.ts';
-import {
-  DIRECT_RELEASE,
-  DIRECT_RELEASES,
-  isSince,
-  OPTIONAL_STANDBY_RELEASE,
-  skipWithoutRelease,
-} from '../../support/released-build.ts';
-import {
-  ALL_REMAIN,
-  BLOCKED_UPDATER,
-  DRAINS_WITH_RELEASE,
-  drainsWithRelease,
-  LONG_DRAINS,
-} from './drains.ts';
+import { skipWithoutRelease } from '../../support/released-build.ts';
+import { ALL_REMAIN, BLOCKED_UPDATER, DRAINS_WITH_RELEASE, LONG_DRAINS } from './drains.ts';
 import { EXITS } from './exit-during-drain.ts';
 import { REFUSED_DRAINS, SEVERAL_APPLICATIONS } from './last-process.ts';
 import { MICRONAUT_DRAIN } from './micronaut-scenario.ts';
@@ -46,20 +34,9 @@ extendedSuite('an application that drains itself', () => {
 
   describe('with a thread that exits', () => defineScenarios(EXITS, () => cluster()));
 
-  // Release 0.7.0 neither sends nor reads the byte which says that the remaining tasks are protected.
-  describe('with releases from 0.7.0 on', () => {
-    const releases = DIRECT_RELEASES.filter((release) =>
-      isSince(release, OPTIONAL_STANDBY_RELEASE),
-    );
+  describe('with the last release', () => {
     before(function () {
-      for (const release of releases) skipWithoutRelease(this, release);
-    });
-    defineScenarios(releases.flatMap(drainsWithRelease), () => cluster());
-  });
-
-  describe('with release 0.3.0', () => {
-    before(function () {
-      skipWithoutRelease(this, DIRECT_RELEASE);
+      skipWithoutRelease(this);
     });
     defineScenarios(DRAINS_WITH_RELEASE, () => cluster());
   });

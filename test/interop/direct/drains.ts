@@ -8,12 +8,7 @@ import { becomeBorrowers, hasStandbys } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
-import {
-  DIRECT_RELEASE,
-  type Release,
-  releasedLibraryJar,
-  releasedMainFile,
-} from '../../support/released-build.ts';
+import { releasedLibraryJar, releasedMainFile } from '../../support/released-build.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import {
   awaitTasks,
@@ -37,8 +32,6 @@ export type Context = {
 const ONE_STANDBY = ['--set', 'group.streams.num.standby.replicas=1'];
 /** Two heartbeat intervals and 5 s. */
 export const PROMPT_MS = 15_000;
-/** The size of the field 9998, which the released library does not send. */
-const HOLDS_IDENTITY_BYTES = 4;
 /** This outlasts a session, and several of the library's periods for reconnecting. */
 const CUT_MS = 60_000;
 /** Longer than a commit interval on a busy machine, and much shorter than the cut. */
@@ -298,41 +291,23 @@ const WITHOUT_BROKERS = scenario(
   },
 );
 
-/** The process keeps its task and its identity after a drain that Headgate does not carry out. */
-function declined(fields: Omit<Scenario, 'run' | 'options'>, reason: string): Scenario {
-  return scenario({ ...fields, options: EOS }, async (context) => {
+const DISABLED = scenario(
+  {
+    id: 'drain-disabled',
+    title: 'is refused with drain.enable=false',
+    options: EOS,
+    flags: ['--set', 'drain.enable=false'],
+  },
+  async (context) => {
     const a = await startPair(context, { stays: true });
     await context.gateway.meter.nextHeartbeat(`${context.app.id}-a`);
     const { isSafe, ms, message, metrics } = await a.terminate();
     expect([isSafe, metrics?.['direct-commits-available']]).to.deep.equal([false, 1]);
-    expect(message).to.contain(reason);
+    expect(message).to.contain('Set drain.enable to true');
     expect(ms).to.be.below(PROMPT_MS);
     await context.app.progresses();
     expect(a.activeTasks).to.have.length(1);
-  });
-}
-
-const DISABLED = declined(
-  {
-    id: 'drain-disabled',
-    title: 'is refused with drain.enable=false',
-    flags: ['--set', 'drain.enable=false'],
   },
-  'Set drain.enable to true',
-);
-
-const RELEASED_SERVER = declined(
-  {
-    id: 'drain-released',
-    title: `returns promptly from the server of ${DIRECT_RELEASE}, which keeps lending its identity`,
-    open: async ({ folder, brokers }) =>
-      MeteredGateway.open(
-        folder,
-        ['--upstream', brokers, ...NO_ADMIN_PORT],
-        await releasedMainFile(DIRECT_RELEASE),
-      ),
-  },
-  'Headgate ignored the request',
 );
 
 const DOWN = scenario(
@@ -383,14 +358,14 @@ export const BLOCKED_UPDATER = scenario(
   },
 );
 
-const RELEASED_LIBRARY = scenario(
+const MIXED_LIBRARIES = scenario(
   {
-    id: 'drain-library',
-    title: `adds nothing to heartbeats without the call, and drains to the library of ${DIRECT_RELEASE}`,
+    id: 'drain-mixed',
+    title: 'sends idle heartbeats of the same size as the released library, and drains to it',
     options: {},
   },
   async ({ app, gateway: { bootstrap, meter }, start }) => {
-    const jar = await releasedLibraryJar(DIRECT_RELEASE);
+    const jar = await releasedLibraryJar();
     const [a, b] = await Promise.all([start('a'), start('b', { jar })]);
     await shared(app, bootstrap);
     // A heartbeat that reports a change is longer than an idle one.
@@ -404,7 +379,7 @@ const RELEASED_LIBRARY = scenario(
     };
     const [current, released] = await Promise.all(['a', 'b'].map(idleBytes));
     console.log(`      An idle heartbeat and its response have ${current} and ${released} bytes.`);
-    expect(current).to.equal((released ?? 0) + HOLDS_IDENTITY_BYTES);
+    expect(current).to.equal(released);
     await expectDrained(a);
     await b.waitFor('both tasks', () => b.activeTasks.length === 2);
   },
@@ -413,7 +388,7 @@ const RELEASED_LIBRARY = scenario(
 const RELAYED = scenario(
   {
     id: 'drain-relayed',
-    title: `drains through an instance of ${DIRECT_RELEASE} that relays the heartbeats`,
+    title: 'drains through a released instance that relays the heartbeats',
     options: EOS,
   },
   async ({ app: { id, cluster }, start }) => {
@@ -465,20 +440,20 @@ function drainsWith(
   });
 }
 
-export const drainsWithRelease = (release: Release): readonly Scenario[] => [
-  drainsWith(
-    {
-      id: `drain-server-${release}`,
-      title: `drains on SIGTERM with the server of ${release}`,
-      open: async ({ folder, brokers }) =>
-        MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile(release)),
-    },
-    async () => ({ onSigterm: true }),
-  ),
-  drainsWith(
-    { id: `drain-library-${release}`, title: `drains with the library of ${release}` },
-    async () => ({ jar: await releasedLibraryJar(release) }),
-  ),
-];
+const RELEASED_SERVER = drainsWith(
+  {
+    id: 'drain-server',
+    title: 'drains on SIGTERM with the released server',
+    open: async ({ folder, brokers }) =>
+      MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile()),
+  },
+  async () => ({ onSigterm: true }),
+);
+
+const RELEASED_LIBRARY = drainsWith(
+  { id: 'drain-library', title: 'drains with the released library' },
+  async () => ({ jar: await releasedLibraryJar() }),
+);
+
 export const LONG_DRAINS = [LARGE_STATE, ALL_AT_ONCE, WITHOUT_BROKERS, DISABLED, DOWN];
-export const DRAINS_WITH_RELEASE = [RELEASED_SERVER, RELEASED_LIBRARY, RELAYED];
+export const DRAINS_WITH_RELEASE = [RELEASED_SERVER, RELEASED_LIBRARY, MIXED_LIBRARIES, RELAYED];

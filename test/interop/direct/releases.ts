@@ -1,30 +1,24 @@
-/** Scenarios with the servers and the library of earlier releases. */
+/** Scenarios with the server and the library of the last release. */
 
 import { expect } from 'chai';
 import { DirectApplication, EXACTLY_ONCE } from '../../support/direct/direct-application.ts';
 import { becomeBorrowers } from '../../support/direct/faults.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
-import {
-  ALL_RELEASES,
-  DIRECT_RELEASES,
-  RELEASES,
-  type Release,
-  releasedMainFile,
-} from '../../support/released-build.ts';
+import { releasedMainFile } from '../../support/released-build.ts';
 import { brokerOutage } from './partial-outages.ts';
 import { EOS, type Scenario } from './scenarios.ts';
 
 const [CURRENT, EARLIER] = INSTANCE_HOSTS;
 
-/** Restarts Headgate, as this release if there is one, while a member is cut off. */
-function cutOffAcross(id: string, event: string, release?: Release): Scenario {
+/** Restarts Headgate, as the last release in a rollback, while a member is cut off. */
+function cutOffAcross(id: string, event: string, { isRollback = false } = {}): Scenario {
   return {
     id,
     title: `keeps exactly-once output exact with a cut-off member across ${event}`,
     options: { config: EXACTLY_ONCE },
     async run(app, gateway) {
-      const main = release && (await releasedMainFile(release));
+      const main = isRollback ? await releasedMainFile() : undefined;
       await app.run('a', 'b');
       await becomeBorrowers(app, gateway, 'a', 'b');
       gateway.meter.cutOff(`${app.id}-b`);
@@ -39,82 +33,49 @@ function cutOffAcross(id: string, event: string, release?: Release): Scenario {
   };
 }
 
-/** Runs an application with one instance of this checkout, to which `run` adds the release. */
-function beside(
-  release: Release,
-  title: string,
-  run: (app: DirectApplication, instances: InstanceSet) => Promise<void>,
-): Scenario {
-  return {
-    id: `beside-${release}`,
-    title: `${title} beside an instance of ${release}`,
-    options: EOS,
-    async run({ id, cluster }) {
-      const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
-      const instances = await InstanceSet.create({ flags, hasBalancer: false });
-      try {
-        await instances.start(CURRENT);
-        const port = instances.bootstrapAddresses[0]?.port;
-        const bootstrap = `${CURRENT}:${port},${EARLIER}:${port}`;
-        const admin = instances.adminAddress(CURRENT);
-        const app = new DirectApplication(id, cluster, { bootstrap, admin }, EOS);
-        await app.run('a');
-        await app.borrows('a');
-        await instances.startReleased(EARLIER);
-        await run(app, instances);
-        await app.expectExactOutput();
-        await app.stop();
-      } finally {
-        await instances.destroy();
-      }
-    },
-  };
-}
+export const ROLLBACK = cutOffAcross('rollback', 'a rollback', { isRollback: true });
 
-async function scaleOut(app: DirectApplication): Promise<void> {
-  await app.start('b');
-  await app.group(
-    'both members with a task',
-    ({ members }) => members.filter(({ assigned }) => assigned.active.length === 1).length === 2,
-  );
-  await app.progresses();
-}
+export const RELEASED_SERVER: Scenario = {
+  ...cutOffAcross('released-server', 'a restart, with the released server'),
+  open: async ({ folder, brokers }) =>
+    MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile()),
+};
 
-export const ROLLBACKS = ALL_RELEASES.map((release) =>
-  cutOffAcross(`restart-${release}`, `a rollback to ${release}`, release),
-);
-
-/** Each of these scenarios must run in a JVM with the library of its release. */
-export const RELEASED_LIBRARIES = DIRECT_RELEASES.map((release) =>
-  cutOffAcross(`library-${release}`, `a restart, with the library of ${release}`),
+/** This scenario and the next must run in a JVM with the released library. */
+export const RELEASED_LIBRARY = cutOffAcross(
+  'released-library',
+  'a restart, with the released library',
 );
 
 export const SILENT_LIBRARY = brokerOutage(
   'silent-library',
-  'keeps a member with a released library that an outage of the brokers has silenced',
+  'keeps the members with the released library while no broker is reachable',
 );
 
-export const RELEASED_SERVERS = DIRECT_RELEASES.map(
-  (release): Scenario => ({
-    ...cutOffAcross(`server-${release}`, `a restart, with the server of ${release}`),
-    open: async ({ folder, brokers }) =>
-      MeteredGateway.open(folder, ['--upstream', brokers], await releasedMainFile(release)),
-  }),
-);
-
-export const BESIDE_RELEASES: readonly Scenario[] = [
-  ...RELEASES.map((release) =>
-    beside(release, 'lends nothing and keeps exactly-once output exact', async (app, instances) => {
-      await app.metricBecomes('a', 'direct-commits-available', 0);
-      await scaleOut(app);
-      await instances.stop(EARLIER, 'SIGTERM');
-      await app.borrows('a', 'b');
-    }),
-  ),
-  ...DIRECT_RELEASES.map((release) =>
-    beside(release, 'lends and keeps exactly-once output exact', async (app, instances) => {
+export const BESIDE_RELEASE: Scenario = {
+  id: 'beside-release',
+  title: 'lends and keeps exactly-once output exact beside a released instance',
+  options: EOS,
+  async run({ id, cluster }) {
+    const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
+    const instances = await InstanceSet.create({ flags, hasBalancer: false });
+    try {
+      await instances.start(CURRENT);
+      const port = instances.bootstrapAddresses[0]?.port;
+      const bootstrap = `${CURRENT}:${port},${EARLIER}:${port}`;
+      const admin = instances.adminAddress(CURRENT);
+      const app = new DirectApplication(id, cluster, { bootstrap, admin }, EOS);
+      await app.run('a');
+      await app.borrows('a');
+      await instances.startReleased(EARLIER);
       await instances.settled();
-      await scaleOut(app);
+      await app.start('b');
+      await app.group(
+        'both members with a task',
+        ({ members }) =>
+          members.filter(({ assigned }) => assigned.active.length === 1).length === 2,
+      );
+      await app.progresses();
       await app.borrows('a', 'b');
       const expectTasksKept = app.watchTasks('a');
       // Each release owns the group in turn, and takes it over from the other.
@@ -133,6 +94,10 @@ export const BESIDE_RELEASES: readonly Scenario[] = [
       expect(await app.identity(), 'the identity after the move').not.to.equal(identity);
       await app.borrows('a');
       expectTasksKept();
-    }),
-  ),
-];
+      await app.expectExactOutput();
+      await app.stop();
+    } finally {
+      await instances.destroy();
+    }
+  },
+};

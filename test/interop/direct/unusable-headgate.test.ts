@@ -1,5 +1,5 @@
 import { extendedSuite } from '../../support/extended.ts';
-import { skipWithoutRelease, UPDATES_RELEASE } from '../../support/released-build.ts';
+import { skipWithoutRelease } from '../../support/released-build.ts';
 import { ALL_CUT_OFF, FAILOVER, ownerCutOff } from './balanced-instances.ts';
 import { defineScenarios } from './scenarios.ts';
 import {
@@ -14,12 +14,13 @@ import { useCluster } from './use-cluster.ts';
 
 extendedSuite('an unusable Headgate, on Kafka 4.4 with Kafka Streams 4.4 and 4.3', () => {
   before(function () {
-    skipWithoutRelease(this, UPDATES_RELEASE);
+    skipWithoutRelease(this);
   });
-  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', library: UPDATES_RELEASE });
-  const released = [ownerCutOff('cut-owner-released', 'the library of 0.4.0'), ALL_CUT_OFF];
-  defineScenarios([OTHER_SHARD_COUNT, FAILOVER, HIDDEN_TOPIC_ID, ...released], (scenario) =>
-    cluster(released.includes(scenario) ? 1 : 0),
+  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', hasReleasedLibrary: true });
+  const released = ownerCutOff('cut-owner-released', 'the released library');
+  defineScenarios(
+    [OTHER_SHARD_COUNT, FAILOVER, HIDDEN_TOPIC_ID, ALL_CUT_OFF, released],
+    (scenario) => cluster(scenario === released ? 1 : 0),
   );
 });
 

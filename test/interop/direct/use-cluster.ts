@@ -6,10 +6,10 @@ import { type Cluster, startDirectClient } from '../../support/direct/direct-app
 import { libraryJar } from '../../support/direct/java-library.ts';
 import { oracleScript, type RealBroker, run, startKafka } from '../../support/oracle.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
-import { type Release, releasedLibraryJar } from '../../support/released-build.ts';
+import { releasedLibraryJar } from '../../support/released-build.ts';
 
-/** A release of Kafka Streams, with the library of this checkout unless another is named. */
-type Client = { readonly version: string; readonly library?: Release };
+/** A release of Kafka Streams, with the library of this checkout or that of Headgate's last release. */
+type Client = { readonly version: string; readonly hasReleasedLibrary?: boolean };
 
 /** Starts a broker, and a JVM for each release of Kafka Streams. */
 export function useCluster(brokerVersion: string, ...clients: readonly (string | Client)[]) {
@@ -21,7 +21,7 @@ export function useCluster(brokerVersion: string, ...clients: readonly (string |
     folder = mkdtempSync(join(tmpdir(), 'headgate-direct-'));
     kafka = await startKafka(brokerVersion);
     for (const wanted of clients) {
-      const { version, library }: Client =
+      const { version, hasReleasedLibrary }: Client =
         typeof wanted === 'string' ? { version: wanted } : wanted;
       const env = { KAFKA_VERSION: version };
       const { code, output } = await run('bash', [oracleScript, 'fetch'], {
@@ -29,7 +29,7 @@ export function useCluster(brokerVersion: string, ...clients: readonly (string |
         env,
       });
       expect(code, output).to.equal(0);
-      const jar = library === undefined ? libraryJar() : await releasedLibraryJar(library);
+      const jar = hasReleasedLibrary ? await releasedLibraryJar() : libraryJar();
       const client = startDirectClient(kafka.address, { version, jar });
       clusters.push({ brokers: kafka.address, folder, client });
     }

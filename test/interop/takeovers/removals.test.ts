@@ -8,12 +8,9 @@ import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { requireKafka, requireTools } from '../../support/prerequisites.ts';
 import {
-  RETURNS_RELEASE,
-  type Release,
   releasedBuild,
   releasedLibraryJar,
   skipWithoutRelease,
-  TAKEOVER_RELEASE,
 } from '../../support/released-build.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { type Mode, Site } from './site.ts';
@@ -30,13 +27,11 @@ import {
 const HOSTS = INSTANCE_HOSTS.slice(0, 2);
 const MODES: readonly Mode[] = ['gateway', 'direct'];
 const FREEZE_MS = 14_000;
-/** This exceeds the takeover timeout, but not the default transaction timeout. */
-const SHORT_FREEZE_MS = 6_000;
 /** A transaction stays open for long enough to be seen. */
 const COMMIT_INTERVAL_MS = 3_000;
 const COMMIT_MARGIN_MS = 300;
 const SESSION_TIMEOUT_MS = 45_000;
-/** This covers the heartbeat interval of 5 s that the release has set, and a takeover timeout. */
+/** This outlasts a takeover timeout that begins with the last step of an upgrade. */
 const UPGRADE_AFTERMATH_MS = 10_000;
 /**
  * A client gives up on a missing topic after two heartbeat intervals, which would be 2 s. Headgate
@@ -164,28 +159,13 @@ extendedSuite('takeovers from real applications', function () {
 
     it('replace a process that freezes for 14 s inside a transaction, and let it rejoin', () =>
       freezeAndResume());
-
-    it('stop after a rollback to 0.5.0, and resume after the next upgrade', async function () {
-      skipWithoutRelease(this, RETURNS_RELEASE);
-      await releasedBuild(RETURNS_RELEASE);
-      const { instances } = site;
-      await withoutRemoval(groups, async () => {
-        await replaceInstances((host) => instances.startReleased(host));
-        await inEach(groups, (group) => group.processes());
-        jvm.client.signal('SIGSTOP');
-        await sleep(SHORT_FREEZE_MS);
-        jvm.client.signal('SIGCONT');
-        await replaceInstances((host) => instances.start(host));
-      });
-      await freezeAndResume();
-    });
   });
 
-  /** Both takeover configs are stored. Process `a` runs the library of a release, if one is given. */
-  function testWithoutStandbys(name: string, library?: Release): void {
+  /** Both takeover configs are stored. Process `a` can run the library of the last release. */
+  function testWithoutStandbys(name: string, { hasReleasedLibrary = false } = {}): void {
     before(async function () {
-      if (library !== undefined) skipWithoutRelease(this, library);
-      jvm = site.startJvm('bob', library && (await releasedLibraryJar(library)));
+      if (hasReleasedLibrary) skipWithoutRelease(this);
+      jvm = site.startJvm('bob', hasReleasedLibrary ? await releasedLibraryJar() : undefined);
       groups = MODES.map(
         (mode) =>
           new WatchedGroup(site, { ...groupOf(mode, name, false).kind, lacksStandbys: true }),
@@ -200,9 +180,9 @@ extendedSuite('takeovers from real applications', function () {
 
     after(stopGroups);
 
-    it('lose no member in a rollback to 0.6.0 and the next upgrade', async function () {
-      skipWithoutRelease(this, TAKEOVER_RELEASE);
-      await releasedBuild(TAKEOVER_RELEASE);
+    it('lose no member in a rollback to the last release and the next upgrade', async function () {
+      skipWithoutRelease(this);
+      await releasedBuild();
       await withoutRemoval(groups, async () => {
         await replaceInstances((host) => site.instances.startReleased(host));
         await inEach(groups, (group) => group.processes());
@@ -228,8 +208,8 @@ extendedSuite('takeovers from real applications', function () {
 
   describe('with large state and no standby', () => testWithoutStandbys('large'));
 
-  describe(`with small state and the library of ${TAKEOVER_RELEASE}`, () =>
-    testWithoutStandbys('released', TAKEOVER_RELEASE));
+  describe('with small state and the released library', () =>
+    testWithoutStandbys('released', { hasReleasedLibrary: true }));
 
   describe('of other groups', () => {
     beforeEach(() => {

@@ -24,6 +24,7 @@ type Connection = {
   readonly socket: Socket;
   readonly apis: Set<string>;
   clientId: string;
+  isClosedByServer: boolean;
   /** When the last streams heartbeat was sent, and when the last answered one was. */
   heartbeatAtMs: number;
   answeredHeartbeatAtMs: number;
@@ -37,6 +38,8 @@ export type Traffic = {
   readonly clientId: string;
   readonly apis: string[];
   readonly bytes: number;
+  /** Whether the server closed the connection before its client did. */
+  readonly isClosedByServer: boolean;
 };
 
 /** A TCP proxy in front of a gateway or a broker that records what each client sends and receives. */
@@ -89,10 +92,11 @@ export class TrafficMeter {
   traffic(clientIdPrefix: string): readonly Traffic[] {
     return this.#connections
       .filter(({ clientId }) => clientId.startsWith(clientIdPrefix))
-      .map(({ clientId, apis, socket }) => ({
+      .map(({ clientId, apis, socket, isClosedByServer }) => ({
         clientId,
         apis: [...apis],
         bytes: socket.bytesRead + socket.bytesWritten,
+        isClosedByServer,
       }));
   }
 
@@ -217,6 +221,7 @@ export class TrafficMeter {
       socket,
       apis: new Set(),
       clientId: '',
+      isClosedByServer: false,
       heartbeatAtMs: 0,
       answeredHeartbeatAtMs: 0,
       abandon: () => {
@@ -250,6 +255,7 @@ export class TrafficMeter {
     });
     let isSilent = false;
     const passClose = (close: () => void): void => {
+      connection.isClosedByServer ||= socket.readable;
       if (this.dropsCloses) connection.abandon();
       if (!isSilent) close();
     };
