@@ -1,13 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 
-/** Headgate's version, from `package.json`. */
-export const VERSION: string = readVersion(new URL('package.json', import.meta.url));
-
-/** Searches upwards for `package.json`, so that the build directory can be at any depth. */
-function readVersion(file: URL): string {
-  if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8')).version;
-  const parentFile = new URL('../package.json', file);
-  if (parentFile.href === file.href)
-    throw new Error('Cannot determine the version: package.json was not found');
-  return readVersion(parentFile);
-}
+/** Headgate's version. The path is relative to the compiled file in `dist/src/lib`. */
+export const VERSION: string = createRequire(import.meta.url)('../../../package.json').version;
