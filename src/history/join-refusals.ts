@@ -1,9 +1,9 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Clock, Log, ShardWatcher } from '../../actors/ports.ts';
+import { putLast } from '../../machines/lib/put-last.ts';
 import { configuredClientId } from '../../machines/model/stream-thread.ts';
 import type { LagReader } from '../lag/ports.ts';
 import { printable } from '../lib/escape.ts';
-import { putLast } from '../lib/put-last.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { WireErrorName } from '../wire/errors.ts';
 import type { ClassicHistory } from './classic/classic-history.ts';

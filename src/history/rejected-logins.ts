@@ -18,9 +18,9 @@
  */
 
 import type { Clock } from '../../actors/ports.ts';
+import { putLast } from '../../machines/lib/put-last.ts';
 import { PROCESS_UUID } from '../../machines/model/stream-thread.ts';
 import { printable } from '../lib/escape.ts';
-import { putLast } from '../lib/put-last.ts';
 import type { IncomingConnection } from '../server/dispatch.ts';
 import type { LoginAttempt } from '../server/security/listener/authentication-gate.ts';
 

@@ -1,6 +1,6 @@
 import type { MemberIdentity } from '../../machines/explain/events.ts';
+import { putLast } from '../../machines/lib/put-last.ts';
 import { STREAM_THREAD } from '../../machines/model/stream-thread.ts';
-import { putLast } from '../lib/put-last.ts';
 
 /** A failing thread starts its replacement, and leaves once it has closed its tasks. */
 export const REPLACEMENT_MS = 30_000;

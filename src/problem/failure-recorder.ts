@@ -1,4 +1,5 @@
 import type { AssignedRun, AssignorPort, Clock, Log } from '../../actors/ports.ts';
+import { putLast } from '../../machines/lib/put-last.ts';
 import type { GroupProblem } from '../../machines/model/assignment.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import { AssignorError, type AssignorErrorName } from '../../workers/pool.ts';
@@ -125,7 +126,7 @@ export class FailureRecorder implements AssignorPort {
       if (source === 'builtIn' || file !== undefined) this.#log[level](fields, text);
       // If the write queue was full, let the next failure try again.
       if (file !== undefined || this.#folder === undefined) {
-        this.#remember(key, { atMs: nowMs, file });
+        putLast(this.#recentFailures, key, { atMs: nowMs, file }, RECENT_FAILURES_MAX);
       }
     }
     if (file === undefined) return reason;
@@ -144,18 +145,5 @@ export class FailureRecorder implements AssignorPort {
     };
     const chunks = serializeGroupProblem(problem, { dump });
     return this.#folder?.save(`${groupId}-${fault}`, atMs, chunks);
-  }
-
-  #remember(
-    key: string,
-    failure: { readonly atMs: number; readonly file: string | undefined },
-  ): void {
-    this.#recentFailures.delete(key);
-    this.#recentFailures.set(key, failure);
-    if (this.#recentFailures.size <= RECENT_FAILURES_MAX) return;
-    for (const [oldest] of this.#recentFailures) {
-      this.#recentFailures.delete(oldest);
-      return;
-    }
   }
 }

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import type { Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { putLast } from '../../machines/lib/put-last.ts';
 import type { ModuleFaultName } from '../../machines/model/assignors.ts';
 import type { Placement } from '../validation/placement.ts';
 import { CircuitBreaker, ModuleFault } from './circuit-breaker.ts';
@@ -242,11 +243,7 @@ class CustomAssignor {
       breaker: new CircuitBreaker(),
       lastLoggedFault: undefined,
     };
-    this.#failingGroups.delete(groupId);
-    this.#failingGroups.set(groupId, group);
-    const [oldest] = this.#failingGroups.keys();
-    if (this.#failingGroups.size > FAILING_GROUPS_MAX && oldest !== undefined)
-      this.#failingGroups.delete(oldest);
+    putLast(this.#failingGroups, groupId, group, FAILING_GROUPS_MAX);
     return group;
   }
 

@@ -1,3 +1,5 @@
+import { putLast } from '../../../machines/lib/put-last.ts';
+
 /** Keeps the most recently used results of an asynchronous computation. Failures are not kept. */
 export class RecentCache<T> {
   readonly #sizeMax: number;
@@ -14,10 +16,7 @@ export class RecentCache<T> {
 
   update(key: string, compute: (cached: Promise<T> | undefined) => Promise<T>): Promise<T> {
     const result = compute(this.#results.get(key));
-    this.#results.delete(key);
-    this.#results.set(key, result);
-    const [oldest = key] = this.#results.keys();
-    if (this.#results.size > this.#sizeMax) this.#results.delete(oldest);
+    putLast(this.#results, key, result, this.#sizeMax);
     result.catch(() => this.#results.get(key) === result && this.#results.delete(key));
     return result;
   }

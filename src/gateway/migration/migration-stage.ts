@@ -20,8 +20,8 @@
 
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Clock } from '../../../actors/ports.ts';
+import { putLast } from '../../../machines/lib/put-last.ts';
 import { isFrozen } from '../../../machines/membership/migration-phase.ts';
-import { putLast } from '../../lib/put-last.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
