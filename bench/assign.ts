@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ASSIGNORS } from '../machines/model/assignors.ts';
 import type { AssignorModule } from '../src/config/assignor-modules.ts';
-import { describeWriteError } from '../src/lib/file-errors.ts';
+import { describeFileError } from '../src/lib/file-errors.ts';
 import { AssignorProcess, type Command, runInNewProcess } from './assign/assignor-process.ts';
 import { drawChart, type SizeAxis } from './assign/chart.ts';
 import { ADMIN_OPTIONS, problemWorkload, readGivenProblem } from './assign/given-problem.ts';
@@ -281,7 +281,7 @@ function writeChart(file: string, svg: string): void {
   try {
     writeFileSync(file, svg);
   } catch (error) {
-    throw new Error(`Cannot write ${file}: ${describeWriteError(error)}`);
+    throw new Error(`Cannot write ${file}: ${describeFileError(error)}`);
   }
 }
 

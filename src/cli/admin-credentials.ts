@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { ADMIN_CA_VARIABLE, environmentKey } from '../config/entries.ts';
 import { decodeText } from '../lib/decode-text.ts';
-import { describeReadError } from '../lib/file-errors.ts';
+import { describeFileError } from '../lib/file-errors.ts';
 import { Secret } from '../lib/secret.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
 import type { AdminEndpoint } from './fetch-admin.ts';
@@ -78,7 +78,7 @@ function read(path: string, flag: string): string {
   try {
     return decodeText(readFileSync(path));
   } catch (error) {
-    throw new CommandError(`Cannot read the file given by ${flag}: ${describeReadError(error)}`, {
+    throw new CommandError(`Cannot read the file given by ${flag}: ${describeFileError(error)}`, {
       exitCode: EXIT_USAGE,
     });
   }

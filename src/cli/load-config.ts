@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
 import { ConfigError, type ConfigIssue, resolveConfig } from '../config/resolve.ts';
 import { decodeText } from '../lib/decode-text.ts';
-import { describeReadError } from '../lib/file-errors.ts';
+import { describeFileError } from '../lib/file-errors.ts';
 import type { CommandIo } from './command-io.ts';
 
 /** The unparsed configuration flags of `serve` and `config`. */
@@ -56,7 +56,7 @@ function readProperties(file: string | undefined, issues: ConfigIssue[]) {
       key: `Cannot read ${file}`,
       location: '--config',
       actual: null,
-      reason: describeReadError(error),
+      reason: describeFileError(error),
     });
     return undefined;
   }

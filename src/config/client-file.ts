@@ -1,5 +1,5 @@
 import { decodeText } from '../lib/decode-text.ts';
-import { describeReadError } from '../lib/file-errors.ts';
+import { describeFileError } from '../lib/file-errors.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
 import { type Entry, fileEntries } from './entries.ts';
 import { nearestName } from './nearest-name.ts';
@@ -39,7 +39,7 @@ export function readClientFile(
       key: `Cannot read ${file}`,
       location,
       actual: null,
-      reason: describeReadError(error),
+      reason: describeFileError(error),
     });
     return [];
   }

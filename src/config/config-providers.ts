@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { decodeText } from '../lib/decode-text.ts';
-import { describeReadError } from '../lib/file-errors.ts';
+import { describeFileError } from '../lib/file-errors.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
 import type { Environment } from './entries.ts';
 import { parseProperties } from './properties.ts';
@@ -69,7 +69,7 @@ function readFile<T>(path: string, read: ReadFile, parse: (text: string) => T): 
   try {
     return parse(decodeText(read(path)));
   } catch (error) {
-    return fail(`cannot read ${path}: ${describeReadError(error)}`);
+    return fail(`cannot read ${path}: ${describeFileError(error)}`);
   }
 }
 

@@ -1,5 +1,5 @@
 import { decodeText } from '../lib/decode-text.ts';
-import { describeReadError } from '../lib/file-errors.ts';
+import { describeFileError } from '../lib/file-errors.ts';
 import { Secret } from '../lib/secret.ts';
 import type { FileSource, ReadFile } from '../security/reloading-files.ts';
 import { ConfigError, type ConfigIssue } from './config-error.ts';
@@ -52,7 +52,7 @@ export function readServerFile(file: string | undefined, read: ReadFile): readon
   try {
     return file === undefined ? [] : fileEntries(file, decodeText(read(file)));
   } catch (cause) {
-    throw new Error(`cannot read ${file}: ${describeReadError(cause)}`, { cause });
+    throw new Error(`cannot read ${file}: ${describeFileError(cause)}`, { cause });
   }
 }
 

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { decodeText } from '../lib/decode-text.ts';
-import { describeReadError } from '../lib/file-errors.ts';
+import { describeFileError } from '../lib/file-errors.ts';
 
 /** A certificate, key, users or ACL file cannot be used. The message is one line, without secrets. */
 export class SecurityFileError extends Error {
@@ -186,7 +186,7 @@ export class ReloadingFiles<T> {
         attempted.set(path, bytes);
         return bytes;
       } catch (error) {
-        attempted.set(path, describeReadError(error));
+        attempted.set(path, describeFileError(error));
         throw error;
       }
     };
@@ -195,7 +195,7 @@ export class ReloadingFiles<T> {
         return decodeText(read(path));
       } catch (cause) {
         // Every message already names the first path.
-        throw new Error(`${index === 0 ? '' : `${path}: `}${describeReadError(cause)}`, { cause });
+        throw new Error(`${index === 0 ? '' : `${path}: `}${describeFileError(cause)}`, { cause });
       }
     });
     return this.#source.parse(texts, read, previous);
@@ -226,7 +226,7 @@ async function readAgain(
     if (list !== undefined) return [path, await list()];
     return [path, isStream(await stat(path)) ? known : await readFile(path)];
   } catch (error) {
-    return [path, describeReadError(error)];
+    return [path, describeFileError(error)];
   }
 }
 
@@ -234,6 +234,6 @@ function readAgainSync([path, known]: FileContent): FileContent {
   try {
     return [path, isStream(statSync(path)) ? known : readFileSync(path)];
   } catch (error) {
-    return [path, describeReadError(error)];
+    return [path, describeFileError(error)];
   }
 }

@@ -32,8 +32,8 @@ describe('headgate config', () => {
         ['port', '7', file],
       ]);
       for (const [path, reason] of [
-        [join(folder, 'none'), 'no such file'],
-        [folder, 'it is a directory'],
+        [join(folder, 'none'), 'no such file or directory'],
+        [folder, 'illegal operation on a directory'],
       ] as const) {
         expect(await io.run('config', '--config', path)).to.equal(2);
         expect(io.errors).to.equal(

@@ -108,7 +108,7 @@ describe('headgate config --check', function () {
 
   const FAULTS: Record<string, readonly [RegExp, () => Settings | Promise<Settings>]> = {
     'a missing users file': [
-      /users file.*no such file/,
+      /users file.*no such file or directory/,
       () => ({ ...sasl(), 'sasl.users.file': missing() }),
     ],
     'two invalid users': [/line 1: .* Also line 3: /, () => sasl('a secret\n\nb secret')],
@@ -130,14 +130,17 @@ describe('headgate config --check', function () {
     ],
     'an invalid CA file': [/the CA file/, () => ({ ...tls(), 'ssl.ca.location': file('') })],
     'a missing admin certificate': [
-      /no such file/,
+      /no such file or directory/,
       () => ({ ...certificate('admin.ssl'), 'admin.ssl.certificate.location': missing() }),
     ],
     'an admin key that does not match': [
       /does not match/,
       () => ({ ...certificate('admin.ssl'), 'admin.ssl.key.location': file(authority.key) }),
     ],
-    'a missing upstream.config': [/no such file/, () => ({ 'upstream.config': missing() })],
+    'a missing upstream.config': [
+      /no such file or directory/,
+      () => ({ 'upstream.config': missing() }),
+    ],
     'an invalid upstream trust store': [
       /truststore/,
       () => ({ ...upstreamTls(), 'upstream.ssl.truststore.location': file('') }),
@@ -150,7 +153,7 @@ describe('headgate config --check', function () {
       }),
     ],
     'a missing directory of client keys': [
-      /no such directory\. Set gateway\.client\.keys\.dir/,
+      /no such file or directory\. Set gateway\.client\.keys\.dir/,
       () => ({
         ...tls(),
         ...upstreamTls(),

@@ -88,7 +88,7 @@ describe('client properties', () => {
     [`sasl.password=\${env:UNSET}`, 'the environment variable UNSET is not set'],
     [`sasl.password=\${env:EMPTY}`, 'refers to is empty'],
     [`config.providers.v.class=a.Vault\nsasl.password=\${v:a:b}`, '"v" is not supported'],
-    ['ssl.keystore.location=missing.jks', 'cannot read missing.jks: no such file'],
+    ['ssl.keystore.location=missing.jks', 'cannot read missing.jks: no such file or directory'],
     ['ssl.keystore.location=a\\\nssl.key.password=hunter2', 'trailing backslash'],
     ['ssl.keystore.location=a\nssl.keystore.key=hunter2', 'remove one of them'],
     ['ssl.keystore.key=hunter2', '0 private keys'],

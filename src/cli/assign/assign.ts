@@ -11,7 +11,7 @@ import { type AssignorModule, resolveModulePaths } from '../../config/assignor-m
 import type { AssignorConfig } from '../../config/config.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import { escapeLine } from '../../lib/escape.ts';
-import { describeWriteError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { editProblem, type ProblemEdits } from '../../problem/edit-problem.ts';
 import { contestedActives, findMoves } from '../../problem/moves.ts';
 import { type ProblemFile, problemFromFile } from '../../problem/problem-file.ts';
@@ -131,7 +131,7 @@ function writeFile(file: string, problem: ProblemFile): void {
   try {
     writeFileSync(file, `${JSON.stringify(problem)}\n`);
   } catch (error) {
-    throw new CommandError(`Cannot write ${file}: ${describeWriteError(error)}`);
+    throw new CommandError(`Cannot write ${file}: ${describeFileError(error)}`);
   }
 }
 

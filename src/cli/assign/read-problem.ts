@@ -2,7 +2,7 @@ import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { decodeText } from '../../lib/decode-text.ts';
-import { describeReadError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
 import {
@@ -37,7 +37,7 @@ export async function readProblem(
     return parseProblemFile(isStdin ? await readInput(io) : readFile(file));
   } catch (error) {
     throw new CommandError(
-      `Cannot read ${isStdin ? 'standard input' : file}: ${describeReadError(error)}`,
+      `Cannot read ${isStdin ? 'standard input' : file}: ${describeFileError(error)}`,
     );
   }
 }

@@ -5,7 +5,7 @@ import type { TopicPartition } from '../../client/client-api.js';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { partitionKey } from '../../client/partitions.ts';
 import { decodeText } from '../../lib/decode-text.ts';
-import { describeReadError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 
 /** A null offset means that the partition has no committed offset. */
@@ -32,7 +32,7 @@ export function readOffsetsFile(path: string, warn?: Warn): readonly OffsetRow[]
   try {
     text = decodeText(readFileSync(path));
   } catch (error) {
-    throw usageError(`Cannot read ${path}: ${describeReadError(error)}`);
+    throw usageError(`Cannot read ${path}: ${describeFileError(error)}`);
   }
   return parseOffsets(text, path, warn);
 }

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { extname } from 'node:path';
 import { escapeLine } from '../../lib/escape.ts';
-import { describeWriteError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 
 type FormatFlags = { readonly format?: string | undefined; readonly out?: string | undefined };
@@ -71,7 +71,7 @@ export function writeOutput(
   try {
     writeFileSync(out, text);
   } catch (error) {
-    throw new CommandError(`Cannot write ${out}: ${describeWriteError(error)}`);
+    throw new CommandError(`Cannot write ${out}: ${describeFileError(error)}`);
   }
   io.err(`Wrote ${subject} to ${out}\n`);
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { decodeText } from '../../lib/decode-text.ts';
-import { describeReadError, describeWriteError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { LINE_BREAK } from '../../server/security/standalone/for-each-line.ts';
 import {
   createUserLine,
@@ -91,7 +91,7 @@ async function editUsers(
         .join('');
     });
   } catch (error) {
-    throw new CommandError(`Cannot update ${file}: ${describeWriteError(error)}`);
+    throw new CommandError(`Cannot update ${file}: ${describeFileError(error)}`);
   }
 }
 
@@ -99,6 +99,6 @@ function readUsers(file: string): Users {
   try {
     return parseUsers(decodeText(readFileSync(file)));
   } catch (error) {
-    throw new CommandError(`Cannot read ${file}: ${describeReadError(error)}`);
+    throw new CommandError(`Cannot read ${file}: ${describeFileError(error)}`);
   }
 }

@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { decodeText } from '../../lib/decode-text.ts';
-import { describeReadError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 
 const PASSWORD_BYTES_MAX = 4_096;
@@ -37,7 +37,7 @@ async function readLine(source: AsyncIterable<Uint8Array>, name: string): Promis
     }
     return decodeText(bytes).replace(/\r?\n$/, '');
   } catch (error) {
-    throw new CommandError(`Cannot read the password from ${name}: ${describeReadError(error)}`, {
+    throw new CommandError(`Cannot read the password from ${name}: ${describeFileError(error)}`, {
       exitCode: EXIT_USAGE,
     });
   }

@@ -6,7 +6,7 @@
  */
 
 import type { Clock } from '../../../actors/ports.ts';
-import { describeReadError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import type { FileSource, ReloadDependencies } from '../reloading-files.ts';
 import type { SecurityRecorder } from '../security-recorder.ts';
 import type { Session } from '../session.ts';
@@ -25,11 +25,9 @@ export function clientKeyFiles(
     subject: 'the client keys',
     paths: [directory],
     list: () =>
-      scanner.scan().catch((cause: NodeJS.ErrnoException) => {
-        const isMissing = cause.code === 'ENOENT' || cause.code === 'ENOTDIR';
-        const reason = isMissing ? 'no such directory' : describeReadError(cause);
+      scanner.scan().catch((cause: unknown) => {
         const remedy = 'Set gateway.client.keys.dir to a directory that Headgate can read.';
-        throw new Error(`${reason}. ${remedy}`, { cause });
+        throw new Error(`${describeFileError(cause)}. ${remedy}`, { cause });
       }),
     parse(_texts, _read, previous): KeyTable {
       const nowMs = clock.nowMs();

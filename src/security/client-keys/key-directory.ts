@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describeReadError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { type KeyFile, parseKeyFile } from './key-file.ts';
 
 /** A larger file is skipped. No certificate chain is as large. */
@@ -58,7 +58,7 @@ export class KeyDirectory {
         entries.set(path, { version, file });
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code === 'ENOENT') continue;
-        const problem = `It cannot be read: ${describeReadError(error)}.`;
+        const problem = `It cannot be read: ${describeFileError(error)}.`;
         entries.set(path, { version: problem, file: { privateKeys: new Map(), problem } });
       }
     }

@@ -6,7 +6,7 @@ import {
   type SecureContextOptions,
 } from 'node:tls';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import { describeReadError } from '../../lib/file-errors.ts';
+import { describeFileError } from '../../lib/file-errors.ts';
 import { type Identity, pemOptions, readKeyStore, readTrustStore } from '../keystore/read-store.ts';
 import { KeyStoreError } from '../keystore/store-contents.ts';
 import type { ClientProperties, ClientTls } from './client-security.ts';
@@ -91,7 +91,7 @@ function loadStore<T>(
     };
     throw new PropertyError(
       propertyByFault[error instanceof KeyStoreError ? error.fault : 'contents'],
-      `cannot read ${file ?? 'the PEM text'}: ${describeReadError(error)}`,
+      `cannot read ${file ?? 'the PEM text'}: ${describeFileError(error)}`,
     );
   }
 }

@@ -177,7 +177,9 @@ describe("bench assign with the user's own group", function () {
 
     it('rejects a missing or invalid file, and a group without members', async () => {
       const reason = async (file: string) => String(await rejectionOf(planOf(`--problem ${file}`)));
-      expect(await reason(`${problem.file}x`)).to.match(/Cannot read .*: no such file$/);
+      expect(await reason(`${problem.file}x`)).to.match(
+        /Cannot read .*: no such file or directory$/,
+      );
       problem.write({ cell: 'orders' });
       expect(await reason(problem.file)).to.match(/Cannot read .*: topology is missing$/);
       problem.write({ ...SAMPLE_PROBLEM, members: [] });

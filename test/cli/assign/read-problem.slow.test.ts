@@ -43,16 +43,18 @@ describe('headgate assign input', () => {
       `Cannot read ${file}: The file size of 67108865 bytes exceeds the limit of 67108864 bytes\n`,
     ]);
     await rm(file);
-    expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: no such file\n`);
+    expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: no such file or directory\n`);
     await mkdir(file);
-    expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: it is a directory\n`);
+    expect((await runWithFile())[1]).to.equal(
+      `Cannot read ${file}: illegal operation on a directory\n`,
+    );
     await rm(file, { recursive: true });
     saveProblem(SAMPLE_PROBLEM);
     expect((await runWithFile('--write', join(folder, 'no', 'where')))[1]).to.match(
-      /^Cannot write .*where: no such directory\n$/,
+      /^Cannot write .*where: no such file or directory\n$/,
     );
     expect((await runWithFile('--write', folder))[1]).to.match(
-      /^Cannot write .*: it is a directory\n$/,
+      /^Cannot write .*: illegal operation on a directory\n$/,
     );
   });
 

@@ -111,8 +111,8 @@ describe('groups reset-offsets', () => {
     writeFileSync(earlier, 'in,0,3\n');
     for (const [file, cause] of [
       [earlier, 'it has other contents'],
-      [join(folder, 'missing/undo.csv'), 'no such directory'],
-      [folder, 'it is a directory'],
+      [join(folder, 'missing/undo.csv'), 'no such file or directory'],
+      [folder, 'illegal operation on a directory'],
     ]) {
       expect(await reset(`--all-topics --to-earliest --export-undo ${file} --execute`)).to.equal(1);
       expect(io.errors).to.contain(cause);

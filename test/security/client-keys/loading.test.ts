@@ -277,7 +277,7 @@ describe('the directory of client keys', () => {
     for (const path of ['missing', 'file'].map((name) => join(folder, name))) {
       expect(await rejectionOf(open(path))).to.have.property(
         'message',
-        `Cannot load the client keys ${path}: no such directory. Set gateway.client.keys.dir to a directory that Headgate can read.`,
+        `Cannot load the client keys ${path}: no such file or directory. Set gateway.client.keys.dir to a directory that Headgate can read.`,
       );
     }
   });

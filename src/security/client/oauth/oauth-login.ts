@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../../actors/ports.ts';
 import { decodeText } from '../../../lib/decode-text.ts';
-import { describeReadError } from '../../../lib/file-errors.ts';
+import { describeFileError } from '../../../lib/file-errors.ts';
 import type { ClientProperties, SaslLogin, SaslRoundTrip } from '../client-security.ts';
 import { findSecurityError, PropertyError, SecurityError } from '../errors.ts';
 import { type JaasOptions, optionsWithPrefix } from '../jaas.ts';
@@ -104,7 +104,7 @@ async function readTokenFile(url: URL, clock: Clock): Promise<string> {
   const text = await readFile(path)
     .then(decodeText)
     .catch((error: unknown) => {
-      throw new SecurityError(`cannot read the token file ${path}: ${describeReadError(error)}`);
+      throw new SecurityError(`cannot read the token file ${path}: ${describeFileError(error)}`);
     });
   const token = text.trim();
   const expiresAtMs = expiryOf(token);

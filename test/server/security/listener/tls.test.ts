@@ -163,7 +163,9 @@ describe('TLS listeners', () => {
         .and.not.match(/\n|BEGIN/);
     }
     rmSync(join(folder, 'tls.key'));
-    expect(String(await rejectionOf(openContext()))).to.match(/tls\.key: no such file$/);
+    expect(String(await rejectionOf(openContext()))).to.match(
+      /tls\.key: no such file or directory$/,
+    );
   });
 
   it('decrypts the key only with its password', async () => {
