@@ -112,7 +112,14 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'actors/': ['machines/', 'xstate'],
   'workers/': [...MODEL, 'actors/ports.ts', 'node:', 'piscina', 're2js'],
   'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:', 'fzstd', 'lz4-napi', 'snappy'],
-  'src/config/': [...MODEL, 'machines/config/', 'src/lib/', 'src/security/', 'node:'],
+  'src/config/': [
+    ...MODEL,
+    'machines/config/',
+    'src/lib/',
+    'src/security/',
+    'node:',
+    'properties-file/',
+  ],
   'src/store/': [
     'src/lib/',
     'src/upstream/',
@@ -140,6 +147,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
     'src/lib/member-state-labels.ts',
     'src/topology-view/render/labels.ts',
     'machines/explain/events.ts',
+    'eventsource-parser',
     'preact',
   ],
   'src/server/': [

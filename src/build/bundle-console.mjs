@@ -3,7 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { build } from 'esbuild';
 
-const preactLicense = readFileSync(new URL('LICENSE', import.meta.resolve('preact/package.json')));
+const licenses = ['preact', 'eventsource-parser'].map((name) => {
+  const license = readFileSync(new URL('LICENSE', import.meta.resolve(`${name}/package.json`)));
+  return `/*! Includes ${name}.\n${license}*/`;
+});
 
 await build({
   entryPoints: ['index.html', 'icon.svg', 'main.tsx', 'styles/main.css'].map(
@@ -16,6 +19,6 @@ await build({
   minify: true,
   format: 'esm',
   target: 'es2023',
-  footer: { js: `/*! Includes Preact.\n${preactLicense}*/` },
+  footer: { js: licenses.join('\n') },
   logLevel: 'warning',
 });

@@ -1,3 +1,4 @@
+import { createParser } from 'eventsource-parser';
 import { fetchWithToken } from './token.ts';
 
 export type ServerEvent = { readonly type: string; readonly data: string };
@@ -31,17 +32,9 @@ async function readEvents(
   const { ok, body } = await fetchWithToken(url, { signal, headers, cache: 'no-store' });
   if (!ok || body === null) return;
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  let incomplete = '';
-  for (
-    let chunk = await reader.read();
-    !chunk.done && !signal.aborted;
-    chunk = await reader.read()
-  ) {
-    const blocks = (incomplete + chunk.value).split('\n\n');
-    incomplete = blocks.pop() ?? '';
-    for (const block of blocks) {
-      const [, type, data] = /^event: (.+)\ndata: (.+)$/m.exec(block) ?? [];
-      if (type !== undefined && data !== undefined) onEvent({ type, data });
-    }
-  }
+  const parser = createParser({
+    onEvent: ({ event = 'message', data }) => onEvent({ type: event, data }),
+  });
+  for (let chunk = await reader.read(); !chunk.done && !signal.aborted; chunk = await reader.read())
+    parser.feed(chunk.value);
 }
