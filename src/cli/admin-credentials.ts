@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { ADMIN_CA_VARIABLE, environmentKey } from '../config/entries.ts';
-import { decodeText } from '../lib/decode-text.ts';
+import { decodeText, decodeWholeText } from '../lib/decode-text.ts';
 import { describeFileError } from '../lib/file-errors.ts';
 import { Secret } from '../lib/secret.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
@@ -46,7 +46,7 @@ export function withCredentials(
   return {
     ...admin,
     ...(token !== undefined && { token }),
-    ...(adminCa && { tls: { ca: read(adminCa, '--admin-ca') } }),
+    ...(adminCa && { tls: { ca: read(adminCa, '--admin-ca', decodeText) } }),
   };
 }
 
@@ -64,7 +64,7 @@ export function readAdminToken(
   const text =
     file === undefined
       ? environment[TOKEN_VARIABLE] || undefined
-      : read(file, '--admin-token-file');
+      : read(file, '--admin-token-file', decodeWholeText);
   if (text === undefined) return undefined;
   if (/^[!-~]+$/.test(text.trim())) return new Secret(text.trim());
   throw new CommandError(
@@ -74,9 +74,9 @@ export function readAdminToken(
 }
 
 /** The error omits the path, in case the token itself was given in its place. */
-function read(path: string, flag: string): string {
+function read(path: string, flag: string, decode: (bytes: Buffer) => string): string {
   try {
-    return decodeText(readFileSync(path));
+    return decode(readFileSync(path));
   } catch (error) {
     throw new CommandError(`Cannot read the file given by ${flag}: ${describeFileError(error)}`, {
       exitCode: EXIT_USAGE,

@@ -50,7 +50,8 @@ export function loadConfig(
 function readProperties(file: string | undefined, issues: ConfigIssue[]) {
   if (file === undefined) return undefined;
   try {
-    return { file, text: decodeText(readFileSync(file)) };
+    const bytes = readFileSync(file);
+    return { file, text: decodeText(bytes), bytes };
   } catch (error) {
     issues.push({
       key: `Cannot read ${file}`,

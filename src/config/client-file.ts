@@ -1,4 +1,4 @@
-import { decodeText } from '../lib/decode-text.ts';
+import { decodeText, withoutInvalidBytes } from '../lib/decode-text.ts';
 import { describeFileError } from '../lib/file-errors.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
 import { type Entry, fileEntries } from './entries.ts';
@@ -28,11 +28,12 @@ export function readClientFile(
   issues: ConfigIssue[],
 ): readonly Entry[] {
   try {
-    return fileEntries(file, decodeText(read(file))).map((entry) => ({
-      ...entry,
-      name: UPSTREAM_PREFIX + entry.key,
-      source: 'upstream.config',
-    }));
+    return fileEntries(file, decodeText(read(file))).map((entry) => {
+      // Unknown keys are ignored. An invalid byte, such as a no-break space in ISO-8859-1, must not
+      // make `security.protocol` unknown, so the key is matched without it and is then rejected.
+      const key = withoutInvalidBytes(entry.key);
+      return { ...entry, key, name: UPSTREAM_PREFIX + key, source: 'upstream.config' };
+    });
   } catch (error) {
     const location = error instanceof PropertiesError ? `line ${error.line}` : option;
     issues.push({

@@ -1,11 +1,11 @@
 /** Expands references to Kafka's built-in config providers (KIP-297, KIP-632 and KIP-887). */
 
 import { join } from 'node:path';
-import { decodeText } from '../lib/decode-text.ts';
+import { decodeText, decodeWholeText, hasInvalidBytes } from '../lib/decode-text.ts';
 import { describeFileError } from '../lib/file-errors.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
 import type { Environment } from './entries.ts';
-import { parseProperties } from './properties.ts';
+import { PROPERTY_NOT_UTF8, parseProperties } from './properties.ts';
 
 /** A reference that cannot be resolved. The message contains no part of a secret. */
 export class ConfigProviderError extends Error {
@@ -19,14 +19,19 @@ const fromEnvironment: Provider = (_path, key, _read, environment) =>
 
 const fromProperties: Provider = (path, key, read) => {
   if (path === '') fail(`a reference to a file has the form \${file:PATH:KEY}`);
-  return (
-    readFile(path, read, parseProperties).get(key)?.value ?? fail(`${path} has no key "${key}"`)
-  );
+  const properties = readFile(path, read, (bytes) => parseProperties(decodeText(bytes)));
+  // If the key is missing, it may be one that could not be decoded.
+  const property =
+    properties.get(key) ??
+    [...properties].find(([name]) => hasInvalidBytes(name))?.[1] ??
+    fail(`${path} has no key "${key}"`);
+  if (!hasInvalidBytes(property.raw)) return property.value;
+  return fail(`cannot read "${key}" from ${path}, line ${property.line}: ${PROPERTY_NOT_UTF8}`);
 };
 
 /** Unlike Kafka's provider, this one drops the final line break that editors and `echo` add. */
 const fromDirectory: Provider = (path, key, read) =>
-  readFile(join(path, key), read, (text) => text.replace(/\r?\n$/, ''));
+  readFile(join(path, key), read, (bytes) => decodeWholeText(bytes).replace(/\r?\n$/, ''));
 
 const PROVIDERS_BY_NAME = new Map([
   ['env', fromEnvironment],
@@ -65,9 +70,9 @@ export function expandReferences(
   });
 }
 
-function readFile<T>(path: string, read: ReadFile, parse: (text: string) => T): T {
+function readFile<T>(path: string, read: ReadFile, parse: (bytes: Buffer) => T): T {
   try {
-    return parse(decodeText(read(path)));
+    return parse(read(path));
   } catch (error) {
     return fail(`cannot read ${path}: ${describeFileError(error)}`);
   }

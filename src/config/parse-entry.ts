@@ -1,6 +1,8 @@
+import { hasInvalidBytes } from '../lib/decode-text.ts';
 import { ConfigProviderError } from './config-providers.ts';
 import { type SettingName, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
+import { PROPERTY_NOT_UTF8 } from './properties.ts';
 import type { ConfigIssue } from './resolve.ts';
 import { containsSecret } from './secrets.ts';
 import { syntaxHints } from './syntax-hints.ts';
@@ -19,6 +21,7 @@ export function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[
   // Secrets are parsed later by `parseWithReferences`, once precedence is known. An overridden
   // entry may therefore refer to a file or an environment variable that does not exist.
   if (isSecret(name)) return { ...entry, parsed: undefined };
+  if (reportInvalidBytes(entry, issues)) return { ...entry, parsed: undefined };
   // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
   // values appear in logs and in DescribeConfigs.
   if (containsSecret(text) || includesNextSetting(entry)) {
@@ -43,6 +46,7 @@ export function parseWithReferences(
   expand: Expand,
   issues: ConfigIssue[],
 ): ParsedEntry {
+  if (reportInvalidBytes(entry, issues)) return { ...entry, parsed: undefined };
   const { parse, allowed } = settingsByName[name];
   const origin = { key: entry.key, location: entry.location, actual: null };
   try {
@@ -60,6 +64,13 @@ export function parseWithReferences(
     issues.push({ ...origin, reason: error.message });
     return { ...entry, parsed: undefined };
   }
+}
+
+/** Adds an issue if the entry's key or value is not UTF-8, and returns whether it did. */
+function reportInvalidBytes({ key, location, property }: Entry, issues: ConfigIssue[]): boolean {
+  if (!hasInvalidBytes(property?.raw ?? '')) return false;
+  issues.push({ key, location, actual: null, reason: PROPERTY_NOT_UTF8 });
+  return true;
 }
 
 function includesNextSetting({ name, text, property }: Entry): boolean {

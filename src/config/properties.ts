@@ -1,3 +1,15 @@
+import { Properties } from 'properties-file/parser';
+import { unescapeContent } from 'properties-file/unescape';
+import { NOT_UTF8 } from '../lib/decode-text.ts';
+
+export const PROPERTY_NOT_UTF8 = `${NOT_UTF8}, or write the character as an escape such as \\u00e4, which Java reads too.`;
+
+/**
+ * The whitespace at the start of a line. Unlike in Java, it includes no-break spaces from pasted
+ * text and byte order marks from concatenated files.
+ */
+const INDENT = /(?<=^|[\r\n])[^\S\r\n]+/g;
+
 /** A syntax error in a properties file. Line numbers start at 1. */
 export class PropertiesError extends Error {
   override readonly name = 'PropertiesError';
@@ -26,69 +38,32 @@ export type Property = {
  *   possible syntax error.
  */
 export function parseProperties(text: string): ReadonlyMap<string, Property> {
+  // The library's error for a bad `\u` has no line and quotes the value, which may be a password.
+  // These escapes are therefore hidden from its parser, and decoded for each entry below.
+  const hidden = text.replace(INDENT, '').replaceAll('\\u', '\\\0');
   const entries = new Map<string, Property>();
-  for (const { line, raw, isContinued } of logicalLines(text)) {
-    const keyEnd = endOfKey(raw);
-    const key = decodeEscapes(raw.slice(0, keyEnd), line);
-    const value = decodeEscapes(raw.slice(keyEnd).replace(/^[ \t\f]*[=:]?[ \t\f]*/, ''), line);
-    entries.set(key, { value, line, raw, isContinued });
+  for (const node of new Properties(hidden).getProperties()) {
+    const line = node.startingLineNumber;
+    const key = node.escapedKey.replaceAll('\\\0', '\\u');
+    const value = node.escapedValue.replaceAll('\\\0', '\\u');
+    const separator = node.separatorLeading + (node.separatorChar ?? '') + node.separatorTrailing;
+    const raw = key + separator + value;
+    if (raw === '') continue;
+    const isContinued = node.endingLineNumber > line;
+    entries.set(decodeEscapes(key, line), {
+      value: decodeEscapes(value, line),
+      line,
+      raw,
+      isContinued,
+    });
   }
   return entries;
 }
 
-/** Joins continued lines and skips comments and blank lines. */
-function* logicalLines(text: string): Iterable<Omit<Property, 'value'>> {
-  const lines = text.split(/\r\n|\r|\n/);
-  for (let index = 0; index < lines.length; index++) {
-    const first = index;
-    let content = withoutIndent(lines[index]);
-    if (content === '' || content.startsWith('#') || content.startsWith('!')) continue;
-    let raw = '';
-    while (hasContinuation(content)) {
-      raw += content.slice(0, -1);
-      index++;
-      content = withoutIndent(lines[index]);
-    }
-    raw += content;
-    if (raw !== '') yield { line: first + 1, raw, isContinued: index > first };
-  }
-}
-
-/**
- * Removes leading whitespace. Unlike in Java, that includes no-break spaces from pasted text and
- * byte order marks from concatenated files.
- */
-function withoutIndent(line: string | undefined): string {
-  return line?.trimStart() ?? '';
-}
-
-/** An odd number of trailing backslashes escapes the line break. */
-function hasContinuation(content: string): boolean {
-  let backslashes = 0;
-  while (content.at(-1 - backslashes) === '\\') backslashes++;
-  return backslashes % 2 === 1;
-}
-
-function endOfKey(content: string): number {
-  for (let index = 0; index < content.length; index++) {
-    const character = content.charAt(index);
-    if (character === '\\') index++;
-    else if (' \t\f=:'.includes(character)) return index;
-  }
-  return content.length;
-}
-
-const ESCAPES: Readonly<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
-
 function decodeEscapes(text: string, line: number): string {
-  return text.replace(/\\(u([0-9a-fA-F]{4})?|.)/gs, (match, escaped: string, digits?: string) => {
-    if (digits !== undefined) return String.fromCharCode(Number.parseInt(digits, 16));
-    if (escaped === 'u') {
-      throw new PropertiesError(
-        line,
-        `Escape "${match}" must be followed by four hexadecimal digits`,
-      );
-    }
-    return ESCAPES[escaped] ?? escaped;
-  });
+  try {
+    return unescapeContent(text);
+  } catch {
+    throw new PropertiesError(line, 'Escape "\\u" must be followed by four hexadecimal digits');
+  }
 }

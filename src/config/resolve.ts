@@ -44,8 +44,8 @@ export type ConfigInput = {
   readonly environment?: Environment;
   /** The variables that secrets can refer to. Defaults to `environment`. */
   readonly secretVariables?: Environment;
-  /** The contents of a properties file, and its path. */
-  readonly properties?: { readonly file: string; readonly text: string };
+  /** The path and text of a properties file, and its bytes if the text was decoded from them. */
+  readonly properties?: { readonly file: string; readonly text: string; readonly bytes?: Buffer };
   /** False for a command that opens no ports, so that their security settings are not required. */
   readonly opensPorts?: boolean;
 };
@@ -69,7 +69,9 @@ export function resolveConfig(input: ConfigInput): {
   const file = properties?.file;
   const fromFile = parseFile(properties, issues);
   const overrides = [...environmentEntries(environment), ...flagEntries(input.flags ?? {})];
-  const startupFiles = new Map(properties && [[properties.file, Buffer.from(properties.text)]]);
+  const startupFiles = new Map(
+    properties && [[properties.file, properties.bytes ?? Buffer.from(properties.text)]],
+  );
   const readFile = readOnce(startupFiles);
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.

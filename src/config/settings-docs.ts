@@ -54,7 +54,7 @@ const FILES = `## Configuration files
 
 ### Syntax
 
-The file can be UTF-8 or UTF-16, with or without a byte order mark. Other text is read as ISO-8859-1, as Kafka does.
+Save the file as UTF-8, or as UTF-16 with a byte order mark. Only comments and ignored settings may contain invalid bytes.
 Address lists accept a \`PLAINTEXT://\` prefix and a trailing comma.
 
 These values are valid Java syntax but rarely mean what was intended, so Headgate warns about them:

@@ -1,10 +1,12 @@
 /** Describes unknown and ignored settings. Their values may be secrets and are never included. */
 
 import { groupConfigs } from '../../machines/config/group-configs.ts';
+import { hasInvalidBytes } from '../lib/decode-text.ts';
 import { isSettingName, type SettingName, settingNames } from './definitions.ts';
 import { type Entry, environmentKey } from './entries.ts';
 import { ignoredSettings } from './ignored-settings.ts';
 import { nearestName } from './nearest-name.ts';
+import { PROPERTY_NOT_UTF8 } from './properties.ts';
 import { looksLikeSetting } from './secrets.ts';
 
 /** Two-segment prefixes that several settings share, such as `group.streams.`. */
@@ -33,6 +35,7 @@ export function describeUnknownSetting(entry: Entry): {
   readonly reason: string;
 } {
   const { key, name } = entry;
+  if (hasInvalidBytes(key)) return { key: 'Unrecognized entry', reason: PROPERTY_NOT_UTF8 };
   const groupConfig = groupConfigs.get(name);
   if (groupConfig !== undefined) {
     const { brokerConfig } = groupConfig;

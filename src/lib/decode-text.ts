@@ -1,28 +1,46 @@
 import { isUtf8 } from 'node:buffer';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
+
+export const NOT_UTF8 = 'a byte is not valid UTF-8. Save the file as UTF-8';
+
+/** Stands for bytes that cannot be decoded. It is a lone surrogate, which no valid text contains. */
+const UNDECODED = /\udcff/gu;
 
 /**
- * Decodes a text file and removes its byte order mark. A file that is neither UTF-16 nor valid
- * UTF-8 is read as ISO-8859-1, the encoding in which Kafka reads properties files.
+ * Decodes a file as UTF-8, or as UTF-16 if its byte order mark says so. Invalid bytes do no harm in
+ * a comment, so the caller must test the parts that it uses with {@link hasInvalidBytes}.
  *
- * @throws {Error} If the content is binary, or is not in the encoding that its mark declares.
+ * @throws {Error} If the content is not text.
  */
-export function decodeText(bytes: Buffer): string {
-  const encoding = detectEncoding(bytes);
-  const text =
-    encoding === 'latin1'
-      ? bytes.toString(encoding)
-      : new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  if (text.includes('\0')) throw new Error('it is not UTF-8, UTF-16 or ISO-8859-1 text');
-  return text;
+export function decodeText(bytes: Uint8Array): string {
+  const text = legacyHookDecode(bytes, 'utf-8');
+  if (text.includes('\0')) {
+    throw new Error(
+      'it contains zero bytes, so it is binary or UTF-16 without a byte order mark. Save the file as UTF-8',
+    );
+  }
+  // The decoder turns invalid bytes into U+FFFD. In a valid file that is an ordinary character,
+  // which Headgate itself may have written into a users file or a problem file.
+  return isUtf8(bytes) ? text : text.replaceAll('\ufffd', '\udcff');
+}
+
+/** Whether a part of the result of {@link decodeText} had bytes that could not be decoded. */
+export function hasInvalidBytes(text: string): boolean {
+  return text.search(UNDECODED) >= 0;
+}
+
+export function withoutInvalidBytes(text: string): string {
+  return text.replace(UNDECODED, '');
 }
 
 /**
- * Detects the encoding from the byte order mark. Without a mark, UTF-16 is recognized by the zero
- * byte of a leading ASCII character.
+ * Decodes a file that is used as a whole, such as a password or JSON.
+ *
+ * @throws {Error} With the line of the first invalid byte, and nothing of the content.
  */
-function detectEncoding(bytes: Buffer) {
-  const start = bytes.toString('hex', 0, 3);
-  if (start.startsWith('fffe') || bytes[1] === 0) return 'utf-16le';
-  if (start.startsWith('feff') || bytes[0] === 0) return 'utf-16be';
-  return start === 'efbbbf' || isUtf8(bytes) ? 'utf-8' : 'latin1';
+export function decodeWholeText(bytes: Uint8Array): string {
+  const text = decodeText(bytes);
+  const index = text.search(UNDECODED);
+  if (index < 0) return text;
+  throw new Error(`line ${text.slice(0, index).split(/\r\n?|\n/).length}: ${NOT_UTF8}`);
 }

@@ -154,8 +154,6 @@ describe('file encodings', () => {
     'UTF-8 with a byte order mark': (text) => Buffer.from(`\ufeff${text}`),
     'UTF-16LE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
     'UTF-16BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
-    'UTF-16 without a byte order mark': (text) => Buffer.from(text, 'utf16le'),
-    'ISO-8859-1': (text) => Buffer.from(text, 'latin1'),
   };
   for (const [name, encode] of Object.entries(encoders)) {
     it(`reads properties and problem files in ${name}`, async () => {
@@ -170,6 +168,6 @@ describe('file encodings', () => {
   }
 
   it('rejects a binary file', async () => {
-    expect((await load(Buffer.of(1, 2, 0, 0))).errors).to.contain('it is not UTF-8, UTF-16');
+    expect((await load(Buffer.of(1, 2, 0, 0))).errors).to.contain('it is binary');
   });
 });

@@ -60,6 +60,16 @@ describe('parseProperties()', () => {
       .with.property('line', 2);
   });
 
+  it('quotes nothing around an invalid escape, and allows one in a comment', () => {
+    expect(() => parseProperties('# C:\\users\na=\\u00\\\n e4\nb=\\uhunter2'))
+      .to.throw(PropertiesError, /^Escape "\\u" must be followed by four hexadecimal digits$/)
+      .with.property('line', 4);
+  });
+
+  it('ignores no-break spaces and byte order marks at the start of a line', () => {
+    expect(read('\u00a0a=1\n\ufeff# b\n\ufeffc=\u00a02')).to.deep.equal({ a: '1', c: '\u00a02' });
+  });
+
   it('round-trips arbitrary escaped keys and values', () => {
     const text = fc.string({ unit: 'binary', maxLength: 8 });
     fc.assert(

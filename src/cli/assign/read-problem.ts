@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import { decodeText } from '../../lib/decode-text.ts';
+import { decodeWholeText } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
@@ -80,9 +80,13 @@ const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
 
 /** Decodes text that may be gzipped. The size limit also applies after decompression. */
 function decodeProblem(bytes: Buffer): string {
-  if (!bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return decodeText(bytes);
+  const isGzipped = bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC);
+  return decodeWholeText(isGzipped ? decompress(bytes) : bytes);
+}
+
+function decompress(bytes: Buffer): Buffer {
   try {
-    return decodeText(gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX }));
+    return gunzipSync(bytes, { maxOutputLength: PROBLEM_BYTES_MAX });
   } catch (cause) {
     const isTooLong = cause instanceof RangeError;
     const reason = isTooLong

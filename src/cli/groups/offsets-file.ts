@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import type { TopicPartition } from '../../client/client-api.js';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { partitionKey } from '../../client/partitions.ts';
-import { decodeText } from '../../lib/decode-text.ts';
+import { decodeText, hasInvalidBytes, NOT_UTF8 } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 
@@ -70,13 +70,13 @@ export function parseOffsets(text: string, path: string, warn?: Warn): readonly 
     if (isSkipped) continue;
     const columns = header ?? COLUMNS;
     const row = header ? cells : cells.slice(cells.findIndex(Boolean));
+    const used = header ? COLUMNS.map((name) => row[columns.indexOf(name)] ?? '') : row;
+    if (used.some(hasInvalidBytes)) throw usageError(`${location}: ${NOT_UTF8}`);
     if (header ? row.length > header.length : row.length !== COLUMNS.length)
       throw usageError(
         `${location}: expected TOPIC,PARTITION,OFFSET, found ${quote(line)}. A title or comment must start with #`,
       );
-    const [topic = '', partition = '', offset = ''] = COLUMNS.map(
-      (name) => row[columns.indexOf(name)],
-    );
+    const [topic = '', partition = '', offset = ''] = used;
     if (!TOPIC_NAME.test(topic))
       throw usageError(`${location}: ${quote(topic)} is not a topic name`);
     const entry = {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import type { Command } from 'commander';
-import { decodeText } from '../../lib/decode-text.ts';
+import { decodeText, decodeWholeText } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
 import { LINE_BREAK } from '../../server/security/standalone/for-each-line.ts';
 import {
@@ -54,7 +55,7 @@ async function addUser(
       { exitCode: EXIT_USAGE },
     );
   }
-  const line = await createUserLine(name, await readPassword(passwordFile, io));
+  const line = Buffer.from(await createUserLine(name, await readPassword(passwordFile, io)));
   await editUsers(file, (lines, users) => {
     const existing = users.get(name);
     if (existing === undefined) return [...lines, line];
@@ -76,19 +77,24 @@ async function removeUser(name: string, file: string, io: CommandIo): Promise<vo
   );
 }
 
-/** Edits the file by line, so that its comments, order and kind of line break are kept. */
+/**
+ * Edits the file by line. All other lines keep their bytes, even a comment that is not UTF-8. Only a
+ * file in UTF-16 is converted, to UTF-8.
+ */
 async function editUsers(
   file: string,
-  edit: (lines: readonly string[], users: Users) => readonly string[],
+  edit: (lines: readonly Buffer[], users: Users) => readonly Buffer[],
 ): Promise<void> {
   try {
-    await updateFile(file, (text) => {
-      const lines = text.split(LINE_BREAK);
-      if (lines.at(-1) === '') lines.pop();
-      const lineBreak = LINE_BREAK.exec(text)?.[0] ?? '\n';
-      return edit(lines, parseUsers(text))
-        .map((line) => line + lineBreak)
-        .join('');
+    await updateFile(file, (bytes) => {
+      const users = parseUsers(decodeText(bytes));
+      const isUtf16 = getBOMEncoding(bytes)?.startsWith('utf-16');
+      // Node.js maps each byte to one character of latin1 and back, so splitting loses nothing.
+      const content = (isUtf16 ? Buffer.from(decodeWholeText(bytes)) : bytes).toString('latin1');
+      const lines = content.split(LINE_BREAK).map((line) => Buffer.from(line, 'latin1'));
+      if (lines.at(-1)?.length === 0) lines.pop();
+      const lineBreak = Buffer.from(LINE_BREAK.exec(content)?.[0] ?? '\n');
+      return Buffer.concat(edit(lines, users).flatMap((line) => [line, lineBreak]));
     });
   } catch (error) {
     throw new CommandError(`Cannot update ${file}: ${describeFileError(error)}`);

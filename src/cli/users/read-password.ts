@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { decodeText } from '../../lib/decode-text.ts';
+import { decodeWholeText } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 
@@ -23,6 +23,8 @@ async function promptTwice(prompt: NonNullable<CommandIo['promptPassword']>): Pr
   const repeated = password && (await prompt('Repeat the password: '));
   if (repeated === undefined) throw new CommandError('Cancelled');
   if (repeated !== password) throw new CommandError('The passwords do not match');
+  if (repeated.includes('\ufffd'))
+    throw new CommandError('The password is not valid UTF-8. Set the terminal to UTF-8');
   return repeated;
 }
 
@@ -35,7 +37,7 @@ async function readLine(source: AsyncIterable<Uint8Array>, name: string): Promis
       if (bytes.length > PASSWORD_BYTES_MAX)
         throw new Error(`it is longer than ${PASSWORD_BYTES_MAX} bytes`);
     }
-    return decodeText(bytes).replace(/\r?\n$/, '');
+    return decodeWholeText(bytes).replace(/\r?\n$/, '');
   } catch (error) {
     throw new CommandError(`Cannot read the password from ${name}: ${describeFileError(error)}`, {
       exitCode: EXIT_USAGE,

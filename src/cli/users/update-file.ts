@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
-import { decodeText } from '../../lib/decode-text.ts';
 
 const OWNER_ONLY = 0o600;
 
@@ -8,7 +7,7 @@ const OWNER_ONLY = 0o600;
  * Replaces a file atomically and keeps its owner and permissions. A missing file is treated as empty.
  * The temporary file is also a lock, so that concurrent commands cannot undo each other's changes.
  */
-export async function updateFile(path: string, update: (text: string) => string): Promise<void> {
+export async function updateFile(path: string, update: (bytes: Buffer) => Buffer): Promise<void> {
   const target = existsSync(path) ? await realpath(path) : path;
   const lock = `${target}.lock`;
   const handle = await open(lock, 'wx', OWNER_ONLY).catch((error: NodeJS.ErrnoException) => {
@@ -17,7 +16,7 @@ export async function updateFile(path: string, update: (text: string) => string)
   });
   try {
     const existing = existsSync(target) ? await stat(target) : undefined;
-    await handle.writeFile(update(existing ? decodeText(await readFile(target)) : ''));
+    await handle.writeFile(update(existing ? await readFile(target) : Buffer.alloc(0)));
     if (existing) {
       await handle.chown(existing.uid, existing.gid);
       await handle.chmod(existing.mode);

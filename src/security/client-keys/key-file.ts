@@ -16,8 +16,17 @@ export type Chain = readonly [X509Certificate, ...X509Certificate[]];
 
 /** A file without PEM blocks, such as a PKCS12 store or a password, is empty and has no problem. */
 export function parseKeyFile(bytes: Buffer): KeyFile {
+  let text: string;
   try {
-    const { certificates, keys } = readPem(textOf(bytes));
+    text = decodeText(bytes);
+  } catch {
+    const hasPem = Buffer.from(bytes.filter((byte) => byte !== 0)).includes('-----BEGIN ');
+    const problem =
+      'It is damaged or is UTF-16 without a byte order mark. Replace it or save it as UTF-8.';
+    return { privateKeys: new Map(), ...(hasPem && { problem }) };
+  }
+  try {
+    const { certificates, keys } = readPem(text);
     const [leaf, ...issuers] = certificates;
     const privateKeys = new Map(
       keys.map((decrypt) => decrypt('')).map((key) => [encode(createPublicKey(key)), key]),
@@ -31,15 +40,6 @@ export function parseKeyFile(bytes: Buffer): KeyFile {
         ? 'Its private key is encrypted. Decrypt it with "openssl pkey".'
         : 'It is damaged or incomplete. Replace it.';
     return { privateKeys: new Map(), problem };
-  }
-}
-
-function textOf(bytes: Buffer): string {
-  try {
-    return decodeText(bytes);
-  } catch {
-    // The file is binary, but damage may have made it so.
-    return bytes.toString('latin1');
   }
 }
 

@@ -23,6 +23,7 @@ export function pemOptions({ key, chain }: Identity): { key: string | Buffer; ce
 
 /** An ASN.1 sequence with a long or indefinite length, in hexadecimal. */
 const PKCS12_HEADER = '308';
+const DAMAGED = 'it is damaged, or is not a PEM, PKCS12 or JKS store';
 
 /** @throws {KeyStoreError} */
 export function readTrustStore(bytes: Buffer, password?: string): readonly X509Certificate[] {
@@ -48,9 +49,17 @@ export function readKeyStore(bytes: Buffer, password?: string, keyPassword = pas
 function readStore(bytes: Buffer, password: string | undefined): StoreContents {
   const header = bytes.toString('hex', 0, 8);
   if (header === JKS_HEADER) return readJks(bytes, password);
-  return header.startsWith(PKCS12_HEADER)
-    ? readPkcs12(bytes, password)
-    : readPem(decodeText(bytes));
+  return header.startsWith(PKCS12_HEADER) ? readPkcs12(bytes, password) : readPem(pemText(bytes));
+}
+
+function pemText(bytes: Buffer): string {
+  try {
+    return decodeText(bytes);
+  } catch {
+    return fail(
+      `${DAMAGED}. If it is PEM in UTF-16 without a byte order mark, save the file as UTF-8`,
+    );
+  }
 }
 
 function buildChain(key: KeyObject, certificates: readonly X509Certificate[]): X509Certificate[] {
@@ -73,7 +82,7 @@ function reportingDamage<T>(read: () => T): T {
     return read();
   } catch (error) {
     if (error instanceof KeyStoreError) throw error;
-    return fail('it is damaged, or is not a PEM, PKCS12 or JKS store');
+    return fail(DAMAGED);
   }
 }
 

@@ -172,7 +172,7 @@ describe('the directory of client keys', () => {
     expect(problems().map((text) => text.replace(/ on \d.*|(?<=ELOOP).*/, ''))).to.have.members([
       "authority.pem: No file begins with a client's certificate for its private key",
       'cut.crt: It is damaged or incomplete',
-      'loop: It cannot be read: ELOOP',
+      'loop: It cannot be read: too many symbolic links encountered',
       'expired.pem: It expired',
       'locked.crt: No file has the private key of its certificate',
       'locked.key: Its private key is encrypted',
@@ -274,10 +274,13 @@ describe('the directory of client keys', () => {
 
   it('names the setting if the directory is missing or is a file', async () => {
     write({ file: pem(orders) });
-    for (const path of ['missing', 'file'].map((name) => join(folder, name))) {
+    for (const [path, reason] of [
+      [join(folder, 'missing'), 'no such file or directory'],
+      [join(folder, 'file'), 'not a directory'],
+    ] as const) {
       expect(await rejectionOf(open(path))).to.have.property(
         'message',
-        `Cannot load the client keys ${path}: no such file or directory. Set gateway.client.keys.dir to a directory that Headgate can read.`,
+        `Cannot load the client keys ${path}: ${reason}. Set gateway.client.keys.dir to a directory that Headgate can read.`,
       );
     }
   });
@@ -289,7 +292,7 @@ describe('the directory of client keys', () => {
       fc.property(position, fc.nat(255), position, (index, byte, length) => {
         const bytes = Buffer.from(original).fill(byte, index, index + 1);
         for (const { problem = 'It is' } of [bytes, bytes.subarray(0, length)].map(parseKeyFile))
-          expect(problem).to.match(/^(It is|Its private key is encrypted)[\w ."]*$/);
+          expect(problem).to.match(/^(It is|Its private key is encrypted)[\w ."-]*$/);
       }),
     );
   });

@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../../actors/ports.ts';
-import { decodeText } from '../../../lib/decode-text.ts';
+import { decodeWholeText } from '../../../lib/decode-text.ts';
 import { describeFileError } from '../../../lib/file-errors.ts';
 import type { ClientProperties, SaslLogin, SaslRoundTrip } from '../client-security.ts';
 import { findSecurityError, PropertyError, SecurityError } from '../errors.ts';
@@ -102,7 +102,7 @@ function tokenFile(url: URL, clock: Clock): TokenSource {
 async function readTokenFile(url: URL, clock: Clock): Promise<string> {
   const path = fileURLToPath(url);
   const text = await readFile(path)
-    .then(decodeText)
+    .then(decodeWholeText)
     .catch((error: unknown) => {
       throw new SecurityError(`cannot read the token file ${path}: ${describeFileError(error)}`);
     });

@@ -4,6 +4,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { hasInvalidBytes, NOT_UTF8 } from '../../../lib/decode-text.ts';
 import {
   deriveScramKeys,
   SCRAM_HASHES,
@@ -47,6 +48,7 @@ export function parseUsers(text: string): Users {
   forEachLine(text, (content, line) => {
     const [name = '', ...fields] = content.split(/\s+/);
     if (name === '' || name.startsWith('#')) return;
+    if (hasInvalidBytes(content)) throw new Error(`${NOT_UTF8}.`);
     const credentials = fields.flatMap((field) => parseCredential(field) ?? []);
     if (!isValidUserName(name) || fields.length === 0 || credentials.length < fields.length)
       throw new Error(
