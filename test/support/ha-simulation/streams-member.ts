@@ -37,7 +37,7 @@ export class StreamsMember extends StreamThread {
   isAcknowledged = true;
   /** When a coordinator last removed the member, and whether it had to wait for the whole session. */
   removal: { readonly atMs: number; readonly isEarly: boolean } | undefined;
-  /** Overrides the library's tagged fields, as a wrong address or an earlier release does. */
+  /** Overrides the library's tagged fields, as a wrong address does. */
   directFields: Partial<DirectFields> = {};
   #joinedAtMs = 0;
   #target = NO_TASKS;

@@ -91,11 +91,11 @@ export class World {
     return this.#threads.filter(({ process }) => process.isAlive);
   }
 
-  addInstance({ recallsLoans = true } = {}): SimulatedInstance {
+  addInstance(): SimulatedInstance {
     const instance = new SimulatedInstance(this, this.nextId('instance'));
     this.#mutate?.(instance, this);
     this.#instances.push(instance);
-    void instance.start('', recallsLoans);
+    void instance.start();
     return instance;
   }
 
