@@ -37,9 +37,7 @@ describe('the tagged field of direct mode', () => {
         };
         const tagged = withDirectTag(frame, fields);
         expect(readDirectFields(tagged)).to.deep.equal(fields);
-        expect(tagged.subarray(-5), 'what release 0.3.0 matches').to.deep.equal(
-          Buffer.of(1, 0x90, 0x4e, 1, 1),
-        );
+        expect(tagged.subarray(-5), 'the last field').to.deep.equal(Buffer.of(1, 0x90, 0x4e, 1, 1));
       }
     }
   });

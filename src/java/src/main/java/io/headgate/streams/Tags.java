@@ -19,7 +19,7 @@ final class Tags {
 
   private Tags() {}
 
-  /** Release 0.3.0 recognizes the library only if every field of a heartbeat has this value. */
+  /** Headgate recognizes the fields of a request only if each is one byte with the value 1. */
   static RawTaggedField flag(int tag) {
     return new RawTaggedField(tag, new byte[] {1});
   }

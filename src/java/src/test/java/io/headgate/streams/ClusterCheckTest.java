@@ -40,7 +40,7 @@ final class ClusterCheckTest extends RoutedClients {
 
   @Test
   void prefersAGatewayToAStandaloneHeadgateThatAnswersAsFast() {
-    network.servers.put("hg1", FakeNetwork.versions(-1));
+    network.servers.put("hg1", FakeNetwork.standalone());
     send(consumer, heartbeat(0));
     advance(3_000);
     assertEquals("hg2", network.sent.get(0).host);
@@ -180,7 +180,7 @@ final class ClusterCheckTest extends RoutedClients {
 
   @Test
   void checksAGatewayThatNamesItsClusterAfterOneThatDidNot() {
-    network.servers.replaceAll((host, versions) -> FakeNetwork.versions(15));
+    network.servers.replaceAll((host, versions) -> FakeNetwork.gatewayWithoutClusterId());
     accept(0, 1, "first");
     restartFor("other");
     assertWaits(heartbeatIsSent(1));

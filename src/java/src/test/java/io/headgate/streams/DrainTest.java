@@ -66,9 +66,8 @@ final class DrainTest extends RoutedClients {
     assertEquals(USUAL_TAGS, tagsOfNextHeartbeat());
   }
 
-  /** Release 0.3.0 matches the last five bytes. */
   @Test
-  void endsTheHeartbeatWithTheBytesThatEveryReleaseAccepts() {
+  void endsTheHeartbeatWithTheBytesThatHeadgateRecognizes() {
     startCall("app");
     ByteBuffer frame = send(consumer, heartbeat(1)).body.serialize().buffer();
     byte[] bytes = new byte[frame.remaining()];

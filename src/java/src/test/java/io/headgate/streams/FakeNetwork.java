@@ -168,11 +168,22 @@ final class FakeNetwork implements Time {
     return data;
   }
 
-  /** A later gateway could offer any version of Fetch, so only its tagged field identifies it. */
   static ApiVersionsResponseData gateway(String clusterId) {
-    ApiVersionsResponseData data = versions(18);
     byte[] hash = ByteBuffer.allocate(Integer.BYTES).putInt(clusterId.hashCode()).array();
-    data.unknownTaggedFields().add(new RawTaggedField(10_000, hash));
+    return withEcho(versions(18), hash);
+  }
+
+  static ApiVersionsResponseData gatewayWithoutClusterId() {
+    return withEcho(versions(18), new byte[0]);
+  }
+
+  static ApiVersionsResponseData standalone() {
+    return withEcho(versions(-1), new byte[0]);
+  }
+
+  /** Adds the tagged field that identifies Headgate. */
+  private static ApiVersionsResponseData withEcho(ApiVersionsResponseData data, byte[] value) {
+    data.unknownTaggedFields().add(new RawTaggedField(10_000, value));
     return data;
   }
 

@@ -73,7 +73,7 @@ final class OutageMonitorTest extends RoutedClients {
   void looksUpAgainIfTheCoordinatorThatALookupNamesHasTheWrongSettings() {
     directCommitsWith(FakeNetwork.gateway(FakeNetwork.CLUSTER_ID));
     send(consumer, heartbeat(1)).answer(Errors.NOT_COORDINATOR);
-    network.servers.put("hg3", FakeNetwork.versions(-1));
+    network.servers.put("hg3", FakeNetwork.standalone());
     network.advertised.putAll(Map.of("hg1", "hg3", "hg2", "hg3"));
     assertNull(send(consumer, heartbeat(1)));
     assertNull(advance(5_000));
@@ -83,13 +83,13 @@ final class OutageMonitorTest extends RoutedClients {
   }
 
   @Test
-  void recognizesAGatewayOfAnEarlierReleaseByItsVersions() {
-    assertEquals(1.0, directCommitsWith(FakeNetwork.versions(15)));
+  void recognizesAGatewayThatDoesNotKnowItsClusterYet() {
+    assertEquals(1.0, directCommitsWith(FakeNetwork.gatewayWithoutClusterId()));
   }
 
   @Test
   void reportsNoDirectCommitsWithAStandaloneHeadgate() {
-    assertEquals(0.0, directCommitsWith(FakeNetwork.versions(-1)));
+    assertEquals(0.0, directCommitsWith(FakeNetwork.standalone()));
   }
 
   @Test

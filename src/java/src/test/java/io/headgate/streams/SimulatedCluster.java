@@ -93,7 +93,7 @@ final class SimulatedCluster {
     }
     network.serve(host, mode == Mode.OTHER_CLUSTER ? "other" : FakeNetwork.CLUSTER_ID);
     if (mode == Mode.STANDALONE) {
-      network.servers.put(host, FakeNetwork.versions(-1));
+      network.servers.put(host, FakeNetwork.standalone());
     }
   }
 
