@@ -63,7 +63,6 @@ describe('headgate config', () => {
       allowed: 'an integer from 0 to 2147483647',
       dynamic: false,
       inert: false,
-      notYet: false,
       about:
         'The maximum time that a heartbeat response waits for an assignment that is being computed. In the kip profile, it can delay the heartbeats of all members of the group, and the commits behind them.',
     });

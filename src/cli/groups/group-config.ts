@@ -21,27 +21,17 @@ const STREAMS_PREFIX = 'streams.';
 
 const ASSIGNOR_NAME = 'streams.assignor.name';
 
-/** The source of a value. `json` is public output and must not change; tables show `label`. */
-type Source = { readonly json: string; readonly label: string };
-
 /** Sources by the `ConfigSource` code of DescribeConfigs. */
-const SOURCES: ReadonlyMap<number, Source> = new Map([
-  [8, { json: 'group', label: 'group' }],
-  [2, { json: 'broker, set while it runs', label: 'broker (dynamic)' }],
-  [3, { json: 'all brokers, set while they run', label: 'all brokers (dynamic)' }],
-  [4, { json: 'broker', label: 'broker' }],
-  [5, { json: 'default', label: 'default' }],
+const SOURCES: ReadonlyMap<number, string> = new Map([
+  [8, 'group'],
+  [2, 'broker (dynamic)'],
+  [3, 'all brokers (dynamic)'],
+  [4, 'broker'],
+  [5, 'default'],
 ]);
 
-const TOPOLOGY_DEFAULT: Source = {
-  json: 'default, by topology',
-  label: 'default for this topology',
-};
-
-const UNDECIDED_DEFAULT: Source = {
-  json: 'default',
-  label: `default (${defaultAssignorFor(true)} for a stateful topology)`,
-};
+const TOPOLOGY_DEFAULT = 'default for this topology';
+const UNDECIDED_DEFAULT = `default (${defaultAssignorFor(true)} for a stateful topology)`;
 
 export type GroupConfigFlags = {
   /** Unparsed `key=value` arguments. */
@@ -72,7 +62,7 @@ export async function configureGroup(
     .map(({ name, value, source }) => ({
       name,
       value,
-      source: SOURCES.get(source) ?? { json: String(source), label: String(source) },
+      source: SOURCES.get(source) ?? String(source),
     }));
   const group = await inspectGroup(client, groupId);
   if (group.isMissing) {
@@ -82,9 +72,9 @@ export async function configureGroup(
   }
   for (const warning of takeoverWarnings(configs, changes)) io.err(`${warning}\n`);
   const entries = withAssignorInUse(configs, group);
-  if (json) io.out(formatJson(entries.map((entry) => ({ ...entry, source: entry.source.json }))));
+  if (json) io.out(formatJson(entries));
   else {
-    const lines = entries.map(({ name, value, source }) => [name, value || '-', source.label]);
+    const lines = entries.map(({ name, value, source }) => [name, value || '-', source]);
     io.out(formatTable(['SETTING', 'VALUE', 'SOURCE'], lines));
   }
 }
@@ -92,7 +82,7 @@ export async function configureGroup(
 type ConfigEntry = {
   readonly name: string;
   readonly value: string | null;
-  readonly source: Source;
+  readonly source: string;
 };
 
 function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChanges): string[] {
@@ -153,22 +143,16 @@ function withAssignorInUse(
 ): readonly ConfigEntry[] {
   // Only the profile in which the topology selects the default lists this setting when it is unset.
   const dependsOnTopology = configs.some(
-    ({ name, source }) => name === DISCONNECT_TIMEOUT && source.json === 'default',
+    ({ name, source }) => name === DISCONNECT_TIMEOUT && source === 'default',
   );
   return configs.map((config) => {
     const { name, value, source } = config;
     if (name !== ASSIGNOR_NAME) return config;
-    if (!hasTopology && dependsOnTopology && source.json === 'default')
+    if (!hasTopology && dependsOnTopology && source === 'default')
       return { ...config, source: UNDECIDED_DEFAULT };
     if (inUse === null || inUse === value) return config;
-    if (source.json === 'default') return { name, value: inUse, source: TOPOLOGY_DEFAULT };
-    return {
-      ...config,
-      source: {
-        json: `${source.json}; it is missing, ${inUse} stands in`,
-        label: `${source.label} (not available; using ${inUse} instead)`,
-      },
-    };
+    if (source === 'default') return { name, value: inUse, source: TOPOLOGY_DEFAULT };
+    return { ...config, source: `${source} (not available; using ${inUse} instead)` };
   });
 }
 
