@@ -41,8 +41,8 @@ function describedMember(member: MemberView): DescribedMember {
     clientTags: Object.entries(member.clientTags).map(([key, value]) => ({ key, value })),
     taskOffsets: offsets(member.taskOffsets),
     taskEndOffsets: offsets(member.taskEndOffsets),
-    assignment: assignment(member.assigned),
-    targetAssignment: assignment(member.target),
+    assignment: describedAssignment(member.assigned),
+    targetAssignment: describedAssignment(member.target),
     isClassic: member.protocol === 'classic',
   };
 }
@@ -54,7 +54,11 @@ function offsets(byTask: MemberView['taskOffsets']): DescribedMember['taskOffset
   }));
 }
 
-function assignment({ active, standby, warmup }: TaskNames): DescribedMember['assignment'] {
+export function describedAssignment({
+  active,
+  standby,
+  warmup,
+}: TaskNames): DescribedMember['assignment'] {
   const list = (names: readonly string[]) =>
     Array.from(
       groupBy(names.map(parseTask), (task) => task.subtopologyId),

@@ -1,6 +1,7 @@
 /** The `groups list` command. */
 
 import { InvalidArgumentError } from 'commander';
+import { byCodeUnits } from '../../../machines/model/ids.ts';
 import {
   type Application,
   listApplications,
@@ -65,8 +66,8 @@ function isSameState(a: string, b: string): boolean {
 }
 
 /**
- * Lists streams groups, or groups of every type if `all` is set. With the admin API, the table also
- * has the observed classic groups, and is in the console's order.
+ * Lists streams groups, or groups of every type if `all` is set. With the admin API, the list also
+ * has the observed classic groups, and the table is in the console's order.
  */
 export async function listGroups(
   source: GroupSource,
@@ -76,12 +77,12 @@ export async function listGroups(
   const groups = listing.groups.filter(({ groupState }) => isSelected(groupState, states));
   if (listing.lacksStreamsProtocol) io.err(`Warning: ${NO_STREAMS_GROUPS}\n`);
   // The shape of the JSON depends on the flags alone, so it never has details from a guessed address.
-  const wantsDetails = !json || (source.admin !== undefined && groups.length > 0);
+  const wantsDetails = !json || source.admin !== undefined;
   const isQuiet = source.admin === undefined && !groups.some(isStreams);
   const details =
     listing.details ??
     (wantsDetails ? await source.tryDetails(readDetails, { isQuiet }) : undefined);
-  if (json) io.out(formatJson(withOverviews(groups, details)));
+  if (json) io.out(formatJson(details ? detailedEntries(groups, details, states) : groups));
   else {
     const rows = details ? detailedRows(groups, details, states) : groups.map(basicCells);
     const condition = states === undefined ? '' : ` in state ${states.join(' or ')}`;
@@ -106,7 +107,6 @@ export function readListing(source: GroupSource, all: boolean): Promise<Listing>
   );
 }
 
-/** Uses only Kafka's names of states, so a state that only the gateway has becomes Unknown. */
 function listedGroups({ groups, classic }: Details, all: boolean): ListedGroup[] {
   return [
     ...groups.map(({ groupId, state }) => ({
@@ -115,13 +115,25 @@ function listedGroups({ groups, classic }: Details, all: boolean): ListedGroup[]
       groupState: state,
       groupType: 'streams',
     })),
-    ...(all ? classic : []).map(({ groupId, state }) => ({
-      groupId,
-      protocolType: 'consumer',
-      groupState: STATES.includes(state) ? state : 'Unknown',
-      groupType: 'classic',
-    })),
-  ].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
+    ...(all ? classic : []).map(listedClassicGroup),
+  ].sort(byGroupId);
+}
+
+/** Uses only Kafka's names of states, so a state that only the gateway has becomes Unknown. */
+function listedClassicGroup({
+  groupId,
+  state,
+}: Pick<Application, 'groupId' | 'state'>): ListedGroup {
+  return {
+    groupId,
+    protocolType: 'consumer',
+    groupState: STATES.includes(state) ? state : 'Unknown',
+    groupType: 'classic',
+  };
+}
+
+function byGroupId(a: ListedGroup, b: ListedGroup): number {
+  return byCodeUnits(a.groupId, b.groupId);
 }
 
 function findOmission(
@@ -147,13 +159,41 @@ async function readDetails(admin: AdminEndpoint): Promise<Details> {
   return { ...streams, classic: classic?.groups ?? [] };
 }
 
-function withOverviews(groups: readonly ListedGroup[], details: Details | undefined): object[] {
-  const rows = new Map(details?.groups.map((row) => [row.groupId, row]));
-  const classicRows = new Map(details?.classic.map((row) => [row.groupId, row]));
-  return groups.map((group) => ({
+/** Adds the classic applications of the table to the groups, and gives each group its overview. */
+function detailedEntries(
+  groups: readonly ListedGroup[],
+  details: Details,
+  states: ListOptions['states'],
+): object[] {
+  const otherIds = idsOf(groups.filter((group) => !isStreams(group)));
+  const added = selectApplications(groups, details, states)
+    .filter(({ groupId, protocol }) => protocol === 'classic' && !otherIds.has(groupId))
+    .map(listedClassicGroup);
+  const rows = new Map(details.groups.map((row) => [row.groupId, row]));
+  const classicRows = new Map(details.classic.map((row) => [row.groupId, row]));
+  return [...groups, ...added].sort(byGroupId).map((group) => ({
     ...group,
     overview: (isStreams(group) ? rows : classicRows).get(group.groupId),
   }));
+}
+
+/** Returns the applications among the groups, and the other classic ones in the selected states. */
+function selectApplications(
+  groups: readonly ListedGroup[],
+  details: Details,
+  states: ListOptions['states'],
+): Application[] {
+  const streamsIds = idsOf(groups.filter(isStreams));
+  const otherIds = idsOf(groups.filter((group) => !isStreams(group)));
+  return listApplications(details.groups, details.classic).filter(({ groupId, protocol, state }) =>
+    protocol === 'streams'
+      ? streamsIds.has(groupId)
+      : otherIds.has(groupId) || isSelected(state, states),
+  );
+}
+
+function idsOf(groups: readonly ListedGroup[]): ReadonlySet<string> {
+  return new Set(groups.map(({ groupId }) => groupId));
 }
 
 /** The groups without a diagnosis follow the applications. */
@@ -162,16 +202,7 @@ function detailedRows(
   details: Details,
   states: ListOptions['states'],
 ): string[][] {
-  const streamsIds = new Set(groups.filter(isStreams).map(({ groupId }) => groupId));
-  const otherIds = new Set(
-    groups.filter((group) => !isStreams(group)).map(({ groupId }) => groupId),
-  );
-  const applications = listApplications(details.groups, details.classic).filter(
-    ({ groupId, protocol, state }) =>
-      protocol === 'streams'
-        ? streamsIds.has(groupId)
-        : otherIds.has(groupId) || isSelected(state, states),
-  );
+  const applications = selectApplications(groups, details, states);
   const protocols = new Map(applications.map(({ groupId, protocol }) => [groupId, protocol]));
   const others = groups.filter((group) =>
     isStreams(group) ? !protocols.has(group.groupId) : protocols.get(group.groupId) !== 'classic',

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
-import type { ClassicGroupResponse } from '../../../src/admin/api/types.ts';
+import type { ClassicGroupResponse, GroupRow } from '../../../src/admin/api/types.ts';
 import { runCommand } from '../../../src/cli/run-command.ts';
+import type { ListedGroup } from '../../../src/client/admin.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
 import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
@@ -85,11 +86,23 @@ describe('headgate groups with classic applications, on two instances', function
     table()
       .slice(1)
       .map(([id, type, , , , , verdict]) => `${id} ${type} ${verdict}`);
+  async function listJson(flags: string, admin: 'given' | 'guessed'): Promise<string[]> {
+    expect([await run(`list --json${flags}`, admin), io.errors]).to.deep.equal([0, '']);
+    return (JSON.parse(io.output) as (ListedGroup & { overview?: GroupRow })[]).map(
+      ({ groupId, groupType, groupState, overview }) =>
+        `${groupId} ${groupType} ${groupState} ${overview?.verdict ?? '-'}`,
+    );
+  }
+  const classicJson = () => [
+    `${running.groupId} classic Stable Healthy`,
+    `${stopped.groupId} classic Empty Stopped`,
+  ];
 
-  it('list shows them in one order with the streams groups, except in JSON or without the admin port', async () => {
+  it('list shows them in one order with the streams groups, except without the admin port', async () => {
     const classic = [`${stopped.groupId} classic Stopped`, `${running.groupId} classic Healthy`];
     await run('list', 'guessed');
     expect(verdicts()).to.deep.equal(classic);
+    expect(await listJson('', 'given')).to.deep.equal(classicJson());
     await run('list', 'none');
     expect([io.output, io.errors]).to.deep.equal(['', 'No streams groups\n']);
 
@@ -109,9 +122,16 @@ describe('headgate groups with classic applications, on two instances', function
     ]);
     await run('list --state Empty', 'given');
     expect(verdicts()).to.deep.equal([classic[0]]);
-    await run('list --json', 'given');
-    const [only, ...others] = JSON.parse(io.output);
-    expect([only.groupId, only.overview.verdict, others]).to.deep.equal(['stuck', 'Failing', []]);
+    const streams = 'stuck streams NotReady Failing';
+    expect(await listJson('', 'given')).to.deep.equal([...classicJson(), streams]);
+    expect(await listJson(' --state Empty', 'given')).to.deep.equal([classicJson()[1]]);
+    expect(await listJson(' --all', 'given')).to.deep.equal([
+      'headgate-instances classic Stable -',
+      `${outside.groupId} classic Stable -`,
+      ...classicJson(),
+      streams,
+    ]);
+    expect(await listJson('', 'guessed')).to.deep.equal(['stuck streams NotReady -']);
     await run('list', 'none');
     expect(io.output).to.equal('GROUP  TYPE     STATE\nstuck  streams  NotReady\n');
   });
@@ -159,6 +179,52 @@ describe('headgate groups with classic applications, on two instances', function
         /^[^\n]*a classic group uses this id[^\n]* --admin HOST:PORT[^\n]*\n$/,
       );
     }
+  });
+
+  it('members prints the same keys for every source, with null for what it could not learn', async () => {
+    const connection = await deployment.connect(viewed.address);
+    const member = new ScriptedMember(connection, { groupId: 'shape', topics: [TOPIC] });
+    await member.join();
+    const read = async (groupId: string, admin: 'given' | 'none') => {
+      expect([await run(`members ${groupId} --json`, admin), io.errors]).to.deep.equal([0, '']);
+      return (JSON.parse(io.output) as Record<string, unknown>[])[0] ?? {};
+    };
+    const live = await read('shape', 'given');
+    const described = await read('shape', 'none');
+    const classic = await read(running.groupId, 'given');
+
+    expect(live).to.include({ memberId: member.memberId, protocol: 'streams', draining: false });
+    expect(described).to.deep.equal({
+      ...live,
+      isDirect: null,
+      state: null,
+      draining: null,
+      hurried: null,
+      previousMemberEpoch: null,
+      rebalanceTimeoutMs: null,
+      pendingRevocation: null,
+      waitingFor: null,
+    });
+    const { memberId, processId, clientId, clientHost, seenAtMs } = classic;
+    for (const text of [memberId, processId, clientId, clientHost]) expect(text).to.be.a('string');
+    expect(seenAtMs).to.be.a('number');
+    const active = ['0_0', '0_1', '0_2', '0_3'];
+    expect(classic).to.deep.equal({
+      ...Object.fromEntries(Object.keys(live).map((key) => [key, null])),
+      ...{ memberId, processId, clientId, clientHost, seenAtMs },
+      name: 'pod\n0',
+      instanceId: 'pod\n0',
+      protocol: 'classic',
+      isClassic: true,
+      active,
+      standby: [],
+      assigned: { active, standby: [], warmup: [] },
+      assignment: {
+        activeTasks: [{ subtopologyId: '0', partitions: [0, 1, 2, 3] }],
+        standbyTasks: [],
+        warmupTasks: [],
+      },
+    });
   });
 
   it('suggests the id of a classic application after a misspelling', async () => {

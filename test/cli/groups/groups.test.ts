@@ -71,6 +71,8 @@ describe('headgate groups', () => {
             memberEpoch: 3,
             assignment: tasks(0, 1),
             targetAssignment: tasks(0),
+            clientTags: [{ key: 'zone', value: 'a' }],
+            taskOffsets: [{ subtopologyId: '0', partition: 1, offset: 2n ** 53n + 1n }],
           },
           {
             memberId: 'B',
@@ -189,6 +191,44 @@ describe('headgate groups', () => {
       ['B', 'B', '-', 'app-2', 'q', '4', '0_2', '(same)'],
       [''],
     ]);
+  });
+
+  it('members --json has the keys of the admin API, with null for what only that knows', async () => {
+    scriptDescribe();
+    expect(await run('members', 'orders', '--json')).to.equal(0);
+    expect(JSON.parse(io.output)[0]).to.deep.equal({
+      memberId: 'A',
+      name: 'A',
+      instanceId: null,
+      processId: 'p',
+      clientId: 'app-1',
+      clientHost: '',
+      protocol: 'streams',
+      isClassic: false,
+      isDirect: null,
+      state: null,
+      absence: null,
+      draining: null,
+      hurried: null,
+      seenAtMs: null,
+      memberEpoch: 3,
+      previousMemberEpoch: null,
+      topologyEpoch: 0,
+      rebalanceTimeoutMs: null,
+      rackId: null,
+      userEndpoint: null,
+      clientTags: { zone: 'a' },
+      active: ['0_0', '0_1'],
+      standby: [],
+      assigned: { active: ['0_0', '0_1'], standby: [], warmup: [] },
+      assignment: tasks(0, 1),
+      target: { active: ['0_0'], standby: [], warmup: [] },
+      targetAssignment: tasks(0),
+      pendingRevocation: null,
+      waitingFor: null,
+      taskOffsets: { '0_1': '9007199254740993' },
+      taskEndOffsets: {},
+    });
   });
 
   const unknownGroup = () =>

@@ -139,8 +139,16 @@ describe('headgate groups against a coordinator', () => {
       /^Reconciling: waiting for A to revoke 1 task; it is fenced in /,
     );
     expect(live).to.include({ groupId: 'orders', state: 'Reconciling' });
-    expect(await runJson('members', 'orders')).to.deep.equal(plain.members);
-    expect(await runJson('members', 'orders', ...admin())).to.deep.equal(live.members);
+    // Both sources give the same values, and the members have the keys of both descriptions.
+    const described = await runJson('members', 'orders');
+    const detailed = await runJson('members', 'orders', ...admin());
+    expect([described.length, detailed.length]).to.deep.equal([2, 2]);
+    for (const [index, member] of detailed.entries()) {
+      const { clientTags, taskOffsets, taskEndOffsets } = live.members[index];
+      const shared = { ...plain.members[index], clientTags, taskOffsets, taskEndOffsets };
+      expect(described[index]).to.deep.include({ ...shared, state: null });
+      expect(member).to.deep.include({ ...shared, ...live.members[index] });
+    }
   });
 
   it('config shows the default assignor for the topology', async () => {
