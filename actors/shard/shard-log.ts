@@ -231,8 +231,7 @@ export class ShardLog {
     this.recordWriteDelay();
     const discarded = this.#groups.entries;
     const failedWrites = this.#groups.rollBack(env.nextIncarnation);
-    // `turns` is the number of writes rolled back. The field keeps its name for log compatibility.
-    this.#logFailure({ err: cause, shard, turns: failedWrites.length }, 'Failed to write records');
+    this.#logFailure({ err: cause, shard, writes: failedWrites.length }, 'Failed to write records');
     const groupIds = new Set(failedWrites.flatMap((failed) => [...failed.touched.keys()]));
     onRollback(new Map([...groupIds].map((groupId) => [groupId, discarded.get(groupId)])), cause);
     for (const failed of failedWrites) for (const reply of failed.replies) reply.fail(cause);

@@ -155,7 +155,6 @@ async function readJournal(
 ): Promise<JournalResponse> {
   const { task, member, word = '', match = '', after, limit } = query;
   const filter = { task, member };
-  const hasFilter = task !== undefined || member !== undefined;
   const entries = await (after === undefined
     ? journal.read(groupId, { limit: readLimit })
     : readAfterCursor(journal, groupId, after, limit));
@@ -181,7 +180,6 @@ async function readJournal(
   return {
     groupId,
     entries: newestFirst.toReversed(),
-    ...(hasFilter && { filter }),
     ...(pruned && { pruned }),
     cursor: formatCursor(entries.at(-1) ?? after ?? JOURNAL_START),
     ...(after !== undefined && entries.length === limit && { hasMore: true }),

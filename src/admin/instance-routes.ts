@@ -135,7 +135,7 @@ function describeInstance({ coordinator, addresses }: AdminDependencies): Instan
   };
 }
 
-/** An earlier release reports no host name, and a peer's report is not validated elsewhere. */
+/** Bounds the host name in a peer's report, which is not validated elsewhere. */
 function toHostName(reported: unknown): string | null {
   return typeof reported === 'string' ? reported.slice(0, HOST_NAME_LENGTH_MAX) : null;
 }

@@ -1,7 +1,7 @@
 /**
  * Query parameters. One declaration validates a parameter, types its value and describes it in
  * `/openapi.json`. Fastify cannot do the validation, because a request that another instance relays
- * does not pass through it, and an instance of an earlier release relays the query unchecked.
+ * does not pass through it.
  */
 
 import { HttpError } from './http-error.ts';

@@ -22,7 +22,7 @@ export function parseCursor(text: string): JournalCursor | undefined {
   return match ? { sequence: Number(match[1]), atMs: Number(match[2]) } : undefined;
 }
 
-export function isAtCursor(entry: JournalCursor | undefined, cursor: JournalCursor): boolean {
+function isAtCursor(entry: JournalCursor | undefined, cursor: JournalCursor): boolean {
   return entry?.sequence === cursor.sequence && entry.atMs === cursor.atMs;
 }
 

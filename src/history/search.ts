@@ -1,6 +1,5 @@
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { MemberIdentity, MemberRef } from '../../machines/explain/events.ts';
-import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import type { Group } from '../../machines/model/group.ts';
 import { hostAddress } from '../lib/format.ts';
 import type { Work } from '../lib/time-slicer.ts';
@@ -14,15 +13,6 @@ export type JournalFilter = {
   /** A display name, member id, instance id, client id, process id or host. */
   readonly member?: string | undefined;
 };
-
-/** Like {@link filterJournal}, but without pauses. */
-export function searchJournal(
-  entries: readonly JournalEntry[],
-  filter: JournalFilter,
-  group: Group | undefined,
-): readonly JournalEntry[] {
-  return runToCompletion(filterJournal(entries, filter, group, []));
-}
 
 /**
  * Returns the journal entries that concern the filter's member and task.

@@ -15,8 +15,8 @@ export function memberStateLabel(state: string): string {
   return (MEMBER_STATE_LABELS as Readonly<Record<string, string>>)[state] ?? state;
 }
 
-/** Says how a member reaches the brokers. An instance of an earlier release omits the value. */
-export function memberModeLabel(isDirect: boolean | null | undefined): string {
-  if (typeof isDirect !== 'boolean') return 'unknown';
+/** Says how a member reaches the brokers. That is unknown until its first heartbeat after a load. */
+export function memberModeLabel(isDirect: boolean | null): string {
+  if (isDirect === null) return 'unknown';
   return isDirect ? 'direct' : 'gateway';
 }

@@ -13,13 +13,12 @@ describe('the host names in /instances', () => {
     expect((body as InstancesResponse).instances[0]).to.include({ hostName: hostname() });
   });
 
-  it("has a peer's name up to a limit, and null for an older or unreachable peer", () => {
+  it("has a peer's name up to a limit, and null for an invalid name or an unreachable peer", () => {
     const report = (row: object) => ({ response: { instances: [row], shards: [] } });
     const reports = new Map<string, InstanceReport<unknown>>([
       ['current', report({ hostName: 'headgate-0' })],
       ['long', report({ hostName: 'x'.repeat(1_000) })],
       ['invalid', report({ hostName: 7 })],
-      ['older', report({ version: '0.4.0' })],
       ['unreachable', { error: 'Timed out' }],
     ]);
     const address = { host: '127.0.0.1', port: 1 };
@@ -37,7 +36,6 @@ describe('the host names in /instances', () => {
     expect(instances.map((row) => row['hostName'])).to.deep.equal([
       'headgate-0',
       'x'.repeat(255),
-      null,
       null,
       null,
     ]);

@@ -117,7 +117,7 @@ describe('admin routes', () => {
     '/api/tasks': 'Missing query parameter "group"',
   };
 
-  it('reject an invalid query, also when an earlier release has relayed it unchecked', async () => {
+  it('reject an invalid query, also when another instance has relayed it', async () => {
     await fixture.open({ apiRoutes });
     const owners = { servesAll: () => true } as unknown as ShardOwners;
     const local = { routes, dependencies: {} as AdminDependencies, fingerprint: async () => [] };
@@ -126,7 +126,7 @@ describe('admin routes', () => {
       expect(await fixture.requestJson(url)).to.deep.equal({ status: 400, body: { error } });
       const path = url.replace(/\?.*/, '').split('/').slice(1);
       const route = path.join('/').replace('orders', ':groupId');
-      const request = Buffer.from(JSON.stringify({ path, url, body: null }));
+      const request = Buffer.from(JSON.stringify({ url, body: null }));
       const result = await admin?.({ shards: [], route, request }, undefined as never);
       expect([result?.response?.status, JSON.parse(String(result?.response?.body))]).to.deep.equal([
         400,

@@ -1,6 +1,7 @@
 import type { Page } from 'playwright-core';
 import { NO_COMMIT, type Offset, type OffsetSource } from '../../src/lag/ports.ts';
 import type { Lag, LagResponse, Progress } from '../../src/lag/types.ts';
+import { verdictOfTasks } from '../lag/verdict-of-tasks.ts';
 import {
   expectAccessible,
   expectAccessibleAtBothWidths,
@@ -212,7 +213,6 @@ function afterAnHour(real: LagResponse, kinds: readonly Progress[]): LagResponse
     atMs: real.nowMs - (60 - minute) * MINUTE_MS,
     records: minute >= 20 && minute <= 25 ? null : 1_000 + 50 * minute ** 2,
   })).filter((_, minute) => minute < 40 || minute > 43);
-  // Without a verdict, the console judges the tasks as it does for an earlier release.
-  const { verdict: _, ...rest } = real;
-  return { ...rest, total, tasks, progress, history };
+  const verdict = verdictOfTasks('orders', tasks, { total, nowMs: real.nowMs });
+  return { ...real, verdict, total, tasks, progress, history };
 }

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
-import { searchJournal } from '../../src/history/search.ts';
 import { recentTransitions } from '../../src/history/transitions.ts';
 import { RecordedGroup, twoMembers } from './recorded-group.ts';
+import { searchJournal } from './search-journal.ts';
 
 const ID = (n: number) => `id${n}`.padEnd(22, 'x');
 

@@ -3,8 +3,8 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import { membersView } from '../../src/admin/api/views/members.ts';
 import { MemberNames } from '../../src/history/member-names.ts';
-import { searchJournal } from '../../src/history/search.ts';
 import { RecordedGroup } from './recorded-group.ts';
+import { searchJournal } from './search-journal.ts';
 
 const P1 = '3f2a9c1b-7d4e-4b1a-9c55-0e8f6a2d1b77';
 const P2 = '77aa00bb-7d4e-4b1a-9c55-0e8f6a2d1b77';

@@ -3,10 +3,10 @@ import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import { reconstructAssignment, retainedEpochs } from '../../src/history/assignment-at.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { rebalanceTimeline } from '../../src/history/rebalances.ts';
-import { searchJournal } from '../../src/history/search.ts';
 import { taskHistory } from '../../src/history/task-history.ts';
 import { recentTransitions } from '../../src/history/transitions.ts';
 import { RecordedGroup, twoMembers } from './recorded-group.ts';
+import { searchJournal } from './search-journal.ts';
 
 const assignmentAt = (...args: Parameters<typeof reconstructAssignment>) =>
   runToCompletion(reconstructAssignment(...args));

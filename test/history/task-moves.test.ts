@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
-import { searchJournal } from '../../src/history/search.ts';
 import { taskMoves } from '../../src/history/task-moves.ts';
 import { RecordedGroup } from './recorded-group.ts';
+import { searchJournal } from './search-journal.ts';
 
 function movesOf(entries: readonly JournalEntry[], task: string) {
   return taskMoves(searchJournal(entries, { task }, undefined), task);

@@ -2,9 +2,10 @@ import { expect } from 'chai';
 import type { Member } from '../../machines/model/member.ts';
 import { NO_COMMIT } from '../../src/lag/ports.ts';
 import type { Progress } from '../../src/lag/types.ts';
-import { verdictIn, workOf } from '../../src/lag/verdict.ts';
+import { workOf } from '../../src/lag/verdict.ts';
 import { subtopology, topology } from '../support/machines/topology-samples.ts';
 import { SimulatedPartition, Simulation } from './simulation.ts';
+import { verdictOfTasks } from './verdict-of-tasks.ts';
 
 const REPARTITION = 'g-by-key-repartition';
 /** 1 MiB holds this many records of about 200 bytes. */
@@ -151,13 +152,12 @@ for (const [name, options] of [
       const app = await behind(8_000);
       await app.expectNoWarning(90);
       const { sample, clock } = app.simulation;
-      const tasks = sample.tasks.map((task) => ({ ...task, owner: {} }));
-      expect(verdictIn({ tasks, total: sample, nowMs: clock.nowMs() } as never, 'g')).to.deep.equal(
-        {
-          severity: 'info',
-          text: 'g is behind: 0_0 is catching up; 0_1, 0_2, 0_3 are waiting for a busy thread.',
-        },
-      );
+      expect(
+        verdictOfTasks('g', sample.tasks, { total: sample, nowMs: clock.nowMs() }),
+      ).to.deep.equal({
+        severity: 'info',
+        text: 'g is behind: 0_0 is catching up; 0_1, 0_2, 0_3 are waiting for a busy thread.',
+      });
       await app.expectNoWarning(800);
       expect(app.simulation.sample.progress).to.deep.equal({ keepingUp: 4 });
     });

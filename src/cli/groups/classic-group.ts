@@ -40,7 +40,7 @@ export function formatClassicGroup(group: ClassicGroupResponse, lag: Lag | undef
       ['GROUP', 'TYPE', 'STATE', 'GENERATION', 'PROCESSES', 'MEMBERS', 'TASKS'],
       [[groupId, 'classic', state, ...counts.map(String)]],
     ),
-    diagnosis === undefined ? '' : formatDiagnosis(group, diagnosis),
+    formatDiagnosis(group, diagnosis),
     notes.length === 0 ? '' : `\n${notes.map(escapeLine).join('\n')}\n`,
     members === 0 ? '' : `\n${formatClassicMembers(group)}`,
   ].join('');

@@ -17,7 +17,7 @@ type Overview = { readonly overview: OverviewResponse | undefined; readonly lag:
 
 /**
  * Fetches a group's diagnosis and lag. Each is undefined if its request fails, so that
- * `groups describe` also works with older servers that lack these routes. A missed deadline rejects.
+ * `groups describe` still prints the group's state. A missed deadline rejects.
  */
 export async function readOverview(admin: AdminEndpoint, groupId: string): Promise<Overview> {
   const path = `/api/group?group=${encodeURIComponent(groupId)}`;

@@ -49,7 +49,7 @@ export function apiUrl(route: keyof Responses | 'events', parameters: UrlParamet
 
 /**
  * Returns the URL of a route under `/groups/{id}/`. A browser resolves `.` and `..` in a path, so
- * these ids go in the query. Others do not, because an older instance may own the group.
+ * these ids go in the query.
  */
 export function groupUrl(group: string, route: string, query: UrlParameters = {}): string {
   return group === '.' || group === '..'

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { searchJournal } from '../../../src/history/search.ts';
 import { taskHistory } from '../../../src/history/task-history.ts';
 import { decodeAssignment } from '../../../src/wire/classic-streams/assignment.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { readVectors } from '../../wire/vectors.ts';
+import { searchJournal } from '../search-journal.ts';
 import { type Part, PlayedGroup } from './played-group.ts';
 
 const { REBALANCE_IN_PROGRESS } = ERROR_CODES;

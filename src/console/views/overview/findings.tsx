@@ -4,10 +4,10 @@ import { TaskLink } from '../../components/task-link.tsx';
 import { Id, Text } from '../../components/text.tsx';
 import { groupHref } from '../../lib/route.ts';
 
-type Props = { readonly group: { readonly groupId: string; readonly diagnosis?: Diagnosis } };
+type Props = { readonly group: { readonly groupId: string; readonly diagnosis: Diagnosis } };
 
 export function Findings({ group: { groupId, diagnosis } }: Props) {
-  if (!diagnosis?.findings.length) return null;
+  if (diagnosis.findings.length === 0) return null;
   return (
     <Card title="Findings">
       <div class="padded">

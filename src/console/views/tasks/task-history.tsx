@@ -41,7 +41,7 @@ export function TaskHistory({ groupId, task }: Props) {
   );
 }
 
-function Moves({ moves = [], laterStep }: TaskHistoryResponse) {
+function Moves({ moves, laterStep }: TaskHistoryResponse) {
   const [last, ...earlier] = moves.toReversed();
   if (last === undefined) return null;
   return (
