@@ -2,12 +2,26 @@
 
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { ASSIGNORS } from '../machines/model/assignors.ts';
+import { addAdminCredentialOptions } from '../src/cli/admin-credentials.ts';
+import {
+  integerParser,
+  listOption,
+  listParser,
+  parseAdminAddress,
+  parseOutputFile,
+  parseSeconds,
+} from '../src/cli/flags.ts';
 import type { AssignorModule } from '../src/config/assignor-modules.ts';
 import { describeFileError } from '../src/lib/file-errors.ts';
-import { AssignorProcess, type Command, runInNewProcess } from './assign/assignor-process.ts';
+import {
+  AssignorProcess,
+  type Command as ProcessCommand,
+  runInNewProcess,
+} from './assign/assignor-process.ts';
 import { drawChart, type SizeAxis } from './assign/chart.ts';
-import { ADMIN_OPTIONS, problemWorkload, readGivenProblem } from './assign/given-problem.ts';
+import { problemWorkload, readGivenProblem, type SourceFlags } from './assign/given-problem.ts';
 import {
   countCases,
   GRID_NAMES,
@@ -18,13 +32,14 @@ import {
   type Workload,
 } from './assign/grids.ts';
 import { KAFKA_TIMED, KAFKA_UNTIMED, prepareKafka } from './assign/kafka.ts';
-import { MODULE_OPTION, openModules, parseModules } from './assign/modules.ts';
+import { openModules, parseModules } from './assign/modules.ts';
 import type { CaseResult } from './assign/run-case.ts';
 import { runGrid } from './assign/run-grid.ts';
 import {
+  addSizeOptions,
   listSizes,
   SIZE_NOTES,
-  SIZE_OPTIONS,
+  type SizeFlags,
   selectAxis,
   sizesWorkload,
   sizeWarnings,
@@ -36,25 +51,11 @@ import {
   formatRow,
   THROUGHPUT,
 } from './assign/table.ts';
-import {
-  choiceOption,
-  countListOption,
-  countOption,
-  flagOption,
-  formatLegend,
-  JSON_OPTION,
-  type OptionValues,
-  pathOption,
-  runBench,
-  secondsOption,
-  textListOption,
-  textOption,
-  UsageError,
-} from './lib/command-line.ts';
-import { clearProgress, describeMachine, showProgress } from './lib/output.ts';
+import { clearProgress, describeMachine, formatLegend, showProgress } from './lib/output.ts';
+import { runBench, UsageError } from './lib/run-bench.ts';
 import { SERVER_NODE_FLAGS } from './lib/server-process.ts';
 
-const CASE_RUNNER: Command = [
+const CASE_RUNNER: ProcessCommand = [
   process.execPath,
   ...SERVER_NODE_FLAGS,
   fileURLToPath(new URL('./assign-cells.js', import.meta.url)),
@@ -63,28 +64,31 @@ const CASE_RUNNER: Command = [
 /** Every thread has its own heap, and two copies of the group keep it busy. */
 const THREADS_MAX = 64;
 
-export const OPTIONS = {
-  ...SIZE_OPTIONS,
-  problem: textOption('measure a problem file', 'a file, or - for standard input'),
-  group: textOption('measure a running group, without changing it', 'a group id'),
-  ...ADMIN_OPTIONS,
-  grid: choiceOption(GRID_NAMES, undefined, 'measure a fixed list of cases'),
-  assignor: textListOption(
-    'measure only these assignors',
-    `any of ${ASSIGNORS.join(',')} and the names in --module`,
-  ),
-  module: MODULE_OPTION,
-  chart: pathOption('write an SVG chart of time against size'),
-  threads: countListOption(undefined, 'also measure worker pools of these sizes', THREADS_MAX),
-  'against-kafka': flagOption("also time Kafka's assignor (needs a clone, JDK 17 and Maven)"),
-  rounds: countOption(undefined, 'measurements per case', 100),
-  warm: secondsOption(1, 'CPU seconds of warm-up before each measurement'),
-  measure: secondsOption(1, 'CPU seconds per measurement'),
-  start: choiceOption(['own', 'kafka'], 'own', 'assignor that prepares incremental cases'),
-  json: JSON_OPTION,
-};
+/** The flags that make the benchmark generate groups of given sizes. */
+const SIZE_FLAGS = [
+  'members',
+  'tasks',
+  'membersPerProcess',
+  'subtopologies',
+  'standbys',
+  'rackAware',
+  'chart',
+] as const;
 
-type AssignFlags = OptionValues<typeof OPTIONS>;
+export type AssignFlags = SizeFlags &
+  SourceFlags & {
+    readonly grid?: Grid;
+    readonly assignor?: readonly string[];
+    readonly module?: readonly string[];
+    readonly chart?: string;
+    readonly threads?: readonly number[];
+    readonly againstKafka?: boolean;
+    readonly rounds?: number;
+    readonly warm: number;
+    readonly measure: number;
+    readonly start: 'own' | 'kafka';
+    readonly json?: boolean;
+  };
 
 /** `chart` is the file and the horizontal axis of the chart, if one was requested. */
 type Plan = {
@@ -130,34 +134,82 @@ also measure event loop delays, and take about 30 s per case (75 s with --agains
 The small grid always starts from Headgate's own assignments.
 
 ${CASE_LEGEND}
-See docs/reference/assignors.md#benchmark-output for the tables and the JSON keys.
-`;
+See docs/reference/assignors.md#benchmark-output for the tables and the JSON keys.`;
+
+export function createCommand(): Command {
+  const command = addSizeOptions(new Command('headgate bench assign'))
+    .addOption(
+      new Option('--problem <file|->', 'measure a problem file, or standard input').conflicts([
+        'group',
+        ...SIZE_FLAGS,
+      ]),
+    )
+    .addOption(
+      new Option('--group <id>', 'measure a running group, without changing it')
+        .argParser(parseGroupId)
+        .conflicts([...SIZE_FLAGS]),
+    )
+    .option(
+      '--admin <host:port>',
+      'with --group, address or URL of the admin API',
+      parseAdminAddress,
+    );
+  addAdminCredentialOptions(command);
+  return command
+    .addOption(
+      new Option('--grid <name>', 'measure a fixed list of cases')
+        .choices(GRID_NAMES)
+        .conflicts(['problem', 'group', 'assignor', 'module', ...SIZE_FLAGS]),
+    )
+    .option(
+      '--assignor <name,..>',
+      `measure only these assignors: any of ${ASSIGNORS.join(', ')} and the names in --module`,
+      listParser(String),
+    )
+    .addOption(listOption('--module <name=path>', 'also measure a custom assignor (repeatable)'))
+    .option('--chart <file>', 'write an SVG chart of time against size', parseOutputFile)
+    .option(
+      '--threads <count,..>',
+      'also measure worker pools of these sizes',
+      listParser(integerParser(1, THREADS_MAX)),
+    )
+    .option('--against-kafka', "also time Kafka's assignor (needs a clone, JDK 17 and Maven)")
+    .option('--rounds <count>', 'measurements per case', integerParser(1, 100))
+    .option('--warm <seconds>', 'CPU seconds of warm-up before each measurement', parseSeconds, 1)
+    .option('--measure <seconds>', 'CPU seconds per measurement', parseSeconds, 1)
+    .addOption(
+      new Option('--start <assignor>', 'assignor that prepares incremental cases')
+        .choices(['own', 'kafka'])
+        .default('own'),
+    )
+    .option('--json', 'print JSON instead of a table')
+    .addHelpText('after', `\n${NOTES}`);
+}
+
+/** Rejects a value that starts with `--`, which is the next option after a forgotten id. */
+function parseGroupId(text: string): string {
+  if (text === '' || text.startsWith('--')) throw new InvalidArgumentError('Expected a group id.');
+  return text;
+}
 
 /**
  * Chooses the grid (the list of cases) to run. The default is `quick`, but `gate-sticky` is used
  * with `--json`, because scripts expect its cases, and with Kafka, which has only `sticky`.
  */
 export function selectGrid(
-  flags: Pick<AssignFlags, 'grid' | 'json' | 'against-kafka' | 'start'>,
+  flags: Pick<AssignFlags, 'grid' | 'json' | 'againstKafka' | 'start'>,
 ): Grid {
-  const usesKafka = flags['against-kafka'] || flags.start === 'kafka';
+  const usesKafka = flags.againstKafka || flags.start === 'kafka';
   return flags.grid ?? (flags.json || usesKafka ? 'gate-sticky' : 'quick');
 }
 
 /** Checks the flags and reads the input, so that any mistake is reported before measuring. */
 export async function plan(flags: AssignFlags): Promise<Plan> {
-  const firstGiven = (...names: readonly string[]) =>
-    names.find((name) => (flags[name as keyof AssignFlags] ?? false) !== false);
-  const sizeFlag = firstGiven(...Object.keys(SIZE_OPTIONS), 'chart');
-  const sources = [firstGiven('grid'), firstGiven('problem'), firstGiven('group'), sizeFlag];
-  const [source, other] = sources.filter((name) => name !== undefined);
-  if (other !== undefined) throw new UsageError(`Cannot use --${source} with --${other}`);
-  const assignorFlag = firstGiven('assignor', 'module');
-  if (flags.grid && assignorFlag) throw new UsageError(`Cannot use --grid with --${assignorFlag}`);
-  const adminFlag = firstGiven(...Object.keys(ADMIN_OPTIONS));
-  if (adminFlag !== undefined && flags.group === undefined) {
-    throw new UsageError(`Cannot use --${adminFlag} without --group`);
-  }
+  if (
+    flags.group === undefined &&
+    (flags.admin ?? flags.adminTokenFile ?? flags.adminCa) !== undefined
+  )
+    throw new UsageError('Cannot use --admin, --admin-token-file or --admin-ca without --group');
 
   const { assignors, modules, warnings } = selectAssignors(flags);
   // biome-ignore lint/style/noProcessEnv: This is the entry point of a process.
@@ -165,7 +217,7 @@ export async function plan(flags: AssignFlags): Promise<Plan> {
   const problem = await readGivenProblem(flags, io);
   if (problem !== undefined)
     return { workload: problemWorkload(problem, assignors), modules, warnings };
-  if (sizeFlag === undefined && assignorFlag === undefined) {
+  if (([...SIZE_FLAGS, 'assignor', 'module'] as const).every((name) => flags[name] === undefined)) {
     return { workload: gridWorkload(selectGrid(flags)), modules, warnings };
   }
   const { chart: file } = flags;
@@ -204,7 +256,7 @@ function selectAssignors(
 }
 
 async function main(flags: AssignFlags, outputClosed: AbortSignal): Promise<void> {
-  const { 'against-kafka': againstKafka, warm, measure, threads, json } = flags;
+  const { againstKafka, warm, measure, threads, json } = flags;
   const { workload, modules, warnings, chart } = await plan(flags);
   // A script may merge standard error into the JSON that it parses.
   const isQuiet = json && !process.stderr.isTTY;
@@ -220,7 +272,7 @@ async function main(flags: AssignFlags, outputClosed: AbortSignal): Promise<void
     console.log(`${describeMachine()}\n${description}\n`);
     console.log(formatHeader(THROUGHPUT, grid));
   }
-  const timedRunner: Command = [
+  const timedRunner: ProcessCommand = [
     ...CASE_RUNNER,
     '--assignment',
     `--warm=${warm}`,
@@ -286,5 +338,5 @@ function writeChart(file: string, svg: string): void {
 }
 
 if (process.argv[1] === import.meta.filename) {
-  await runBench('assign', { options: OPTIONS, notes: NOTES }, main);
+  await runBench(createCommand(), main);
 }

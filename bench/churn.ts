@@ -1,6 +1,8 @@
 // `headgate bench churn`: measures heartbeat latency in stable groups while others rebalance.
 
 import type { ChildProcess } from 'node:child_process';
+import { Command } from 'commander';
+import { integerParser } from '../src/cli/flags.ts';
 import { Bystanders } from './churn/bystanders.ts';
 import {
   type ChurningGroup,
@@ -9,18 +11,11 @@ import {
   REPLACEMENT_INTERVAL_MS,
   runChurn,
 } from './churn/churning-groups.ts';
-import {
-  countOption,
-  formatLegend,
-  JSON_OPTION,
-  type OptionValues,
-  runBench,
-  UsageError,
-} from './lib/command-line.ts';
 import { LoadClient, MAX_MEMBERS } from './lib/load-client.ts';
 import type { LoopDelay } from './lib/loop-delay.ts';
-import { printResults, type ResultRow } from './lib/output.ts';
+import { formatLegend, printResults, type ResultRow } from './lib/output.ts';
 import { quantile } from './lib/quantile.ts';
+import { runBench, UsageError } from './lib/run-bench.ts';
 import { measureServerLoop, withServer } from './lib/server-process.ts';
 
 export type ChurnLoad = {
@@ -136,15 +131,15 @@ class PhaseSamples {
   }
 }
 
-const OPTIONS = {
-  groups: countOption(20, 'groups that rebalance', 10_000),
-  members: countOption(100, 'members per rebalancing group', MAX_MEMBERS),
-  tasks: countOption(1_000, 'tasks per rebalancing group', 100_000),
-  bystanders: countOption(1_000, 'total members in stable groups', MAX_MEMBERS),
-  rate: countOption(1_000, 'total bystander heartbeats per second', 1_000_000),
-  seconds: countOption(5, 'duration of each phase', 3_600),
-  rounds: countOption(3, 'pairs of baseline and churn phases', 1_000),
-  json: JSON_OPTION,
+type Flags = {
+  readonly groups: number;
+  readonly members: number;
+  readonly tasks: number;
+  readonly bystanders: number;
+  readonly rate: number;
+  readonly seconds: number;
+  readonly rounds: number;
+  readonly json?: boolean;
 };
 
 /** Limits on the products of options, such as groups times members, which determine memory use. */
@@ -189,17 +184,42 @@ function formatProduct(factors: readonly string[]): string {
   return factors.map((name) => `--${name}`).join(' x ');
 }
 
-async function main(flags: OptionValues<typeof OPTIONS>): Promise<void> {
+async function main(flags: Flags): Promise<void> {
   for (const { factors, max } of PRODUCT_LIMITS) {
     const product = factors.map((name) => flags[name]).reduce((a, b) => a * b);
     if (product > max) {
       throw new UsageError(`${formatProduct(factors)} is ${product}, but the limit is ${max}`);
     }
   }
-  const { rate, json, ...load } = flags;
+  const { rate, json = false, ...load } = flags;
   printResults([await benchChurn({ ...load, beatsPerSecond: rate })], ROWS, json);
 }
 
 if (process.argv[1] === import.meta.filename) {
-  await runBench('churn', { options: OPTIONS, notes: NOTES }, main);
+  const command = new Command('headgate bench churn')
+    .option('--groups <count>', 'groups that rebalance', integerParser(1, 10_000), 20)
+    .option(
+      '--members <count>',
+      'members per rebalancing group',
+      integerParser(1, MAX_MEMBERS),
+      100,
+    )
+    .option('--tasks <count>', 'tasks per rebalancing group', integerParser(1, 100_000), 1_000)
+    .option(
+      '--bystanders <count>',
+      'total members in stable groups',
+      integerParser(1, MAX_MEMBERS),
+      1_000,
+    )
+    .option(
+      '--rate <count>',
+      'total bystander heartbeats per second',
+      integerParser(1, 1_000_000),
+      1_000,
+    )
+    .option('--seconds <seconds>', 'duration of each phase', integerParser(1, 3_600), 5)
+    .option('--rounds <count>', 'pairs of baseline and churn phases', integerParser(1, 1_000), 3)
+    .option('--json', 'print JSON instead of a table')
+    .addHelpText('after', `\n${NOTES.trimEnd()}`);
+  await runBench(command, main);
 }

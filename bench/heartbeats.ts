@@ -1,15 +1,11 @@
 // `headgate bench heartbeats`: measures the heartbeat throughput of stable groups.
 
+import { Command } from 'commander';
+import { integerParser, listParser } from '../src/cli/flags.ts';
 import type { ScriptedMember } from '../src/client/member.ts';
-import {
-  countListOption,
-  countOption,
-  JSON_OPTION,
-  type OptionValues,
-  runBench,
-} from './lib/command-line.ts';
 import { LoadClient, MAX_CONNECTIONS, MAX_MEMBERS, SOURCE_TOPIC } from './lib/load-client.ts';
 import { printResults, type ResultRow } from './lib/output.ts';
+import { runBench } from './lib/run-bench.ts';
 import { readCpuSeconds, withServer } from './lib/server-process.ts';
 
 export type HeartbeatLoad = {
@@ -91,16 +87,15 @@ async function sendHeartbeats(
   return idleResponses;
 }
 
-const OPTIONS = {
-  members: countOption(2_000, 'total members', MAX_MEMBERS),
-  'group-size': countListOption([10, 100, 1_000], 'group sizes to measure', 100_000),
-  beats: countOption(200_000, 'heartbeats to send', 1_000_000_000),
-  json: JSON_OPTION,
+type Flags = {
+  readonly members: number;
+  readonly groupSize: readonly number[];
+  readonly beats: number;
+  readonly json?: boolean;
 };
 
 const NOTES = `Starts a temporary server and sends heartbeats for stable groups over up to ${MAX_CONNECTIONS} connections.
-A result is valid only if every response is idle: it has no error and no new assignment.
-`;
+A result is valid only if every response is idle: it has no error and no new assignment.`;
 
 const ROWS: readonly ResultRow<HeartbeatResult>[] = [
   ['Members per group', 'groupSize'],
@@ -111,14 +106,25 @@ const ROWS: readonly ResultRow<HeartbeatResult>[] = [
   ['Server CPU per heartbeat (µs)', 'serverMicrosecondsPerBeat', 1],
 ];
 
-async function main(flags: OptionValues<typeof OPTIONS>): Promise<void> {
+async function main(flags: Flags): Promise<void> {
   const results: HeartbeatResult[] = [];
-  for (const groupSize of flags['group-size']) {
+  for (const groupSize of flags.groupSize) {
     results.push(await benchHeartbeats({ members: flags.members, groupSize, beats: flags.beats }));
   }
-  printResults(results, ROWS, flags.json);
+  printResults(results, ROWS, flags.json ?? false);
 }
 
 if (process.argv[1] === import.meta.filename) {
-  await runBench('heartbeats', { options: OPTIONS, notes: NOTES }, main);
+  const command = new Command('headgate bench heartbeats')
+    .option('--members <count>', 'total members', integerParser(1, MAX_MEMBERS), 2_000)
+    .option(
+      '--group-size <count,..>',
+      'group sizes to measure',
+      listParser(integerParser(1, 100_000)),
+      [10, 100, 1_000],
+    )
+    .option('--beats <count>', 'heartbeats to send', integerParser(1, 1_000_000_000), 200_000)
+    .option('--json', 'print JSON instead of a table')
+    .addHelpText('after', `\n${NOTES}`);
+  await runBench(command, main);
 }

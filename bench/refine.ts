@@ -3,6 +3,7 @@
  * catch up before active tasks move to their target members.
  */
 
+import { Command } from 'commander';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { PersistentMap } from '../machines/lib/persistent-map.ts';
 import {
@@ -16,10 +17,11 @@ import { apply } from '../machines/state/apply.ts';
 import type { Client } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type { GroupRecord } from '../machines/state/records.ts';
+import { parseSeconds } from '../src/cli/flags.ts';
 import { idleContext, idleRequest, memberRecords } from './heartbeat-decision.ts';
-import { JSON_OPTION, type OptionValues, runBench, secondsOption } from './lib/command-line.ts';
 import { type TimingLimits, timeRuns } from './lib/cpu-time.ts';
 import { printResults, type ResultRow } from './lib/output.ts';
+import { runBench } from './lib/run-bench.ts';
 
 /** A group with one standby per task, whose target assignment moves some active tasks. */
 export type RefineCase = {
@@ -230,14 +232,13 @@ const SIZES = [
 ];
 const ONE_MOVES_IN = [0, 100, 1];
 
-const OPTIONS = {
-  seconds: secondsOption(1, 'CPU seconds for each warm-up and each measurement'),
-  json: JSON_OPTION,
+type Flags = {
+  readonly seconds: number;
+  readonly json?: boolean;
 };
 
 const NOTES = `Reports the median CPU time of heartbeats that plan warm-up tasks, in groups where none, 1% or all
-of the tasks move. A result is valid only if every moving task waits for a warm-up.
-`;
+of the tasks move. A result is valid only if every moving task waits for a warm-up.`;
 
 const ROWS: readonly ResultRow<RefineResult>[] = [
   ['Members', 'members'],
@@ -253,7 +254,7 @@ const ROWS: readonly ResultRow<RefineResult>[] = [
   ['Plan from scratch / baseline', 'anewPerScan', 2],
 ];
 
-async function main({ seconds, json }: OptionValues<typeof OPTIONS>): Promise<void> {
+async function main({ seconds, json = false }: Flags): Promise<void> {
   const limits = { warmSeconds: seconds, measureSeconds: seconds };
   const results: RefineResult[] = [];
   for (const size of SIZES) {
@@ -265,5 +266,14 @@ async function main({ seconds, json }: OptionValues<typeof OPTIONS>): Promise<vo
 }
 
 if (process.argv[1] === import.meta.filename) {
-  await runBench('refine', { options: OPTIONS, notes: NOTES }, main);
+  const command = new Command('headgate bench refine')
+    .option(
+      '--seconds <seconds>',
+      'CPU seconds for each warm-up and each measurement',
+      parseSeconds,
+      1,
+    )
+    .option('--json', 'print JSON instead of a table')
+    .addHelpText('after', `\n${NOTES}`);
+  await runBench(command, main);
 }

@@ -1,7 +1,7 @@
 // The cases of `bench assign --problem` and `bench assign --group`.
 
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import { withCredentials } from '../../src/cli/admin-credentials.ts';
+import { type CredentialFlags, withCredentials } from '../../src/cli/admin-credentials.ts';
 import { readProblem } from '../../src/cli/assign/read-problem.ts';
 import { formatProblemHeader, summarizeProblem } from '../../src/cli/assign/results.ts';
 import type { CommandIo } from '../../src/cli/command-io.ts';
@@ -10,18 +10,13 @@ import { DEFAULT_ADMIN, parseAdminAddress } from '../../src/cli/flags.ts';
 import { ADDRESS_VARIABLES } from '../../src/config/entries.ts';
 import { editProblem } from '../../src/problem/edit-problem.ts';
 import type { ProblemFile } from '../../src/problem/problem-file.ts';
-import { type OptionValues, textOption, UsageError } from '../lib/command-line.ts';
+import { UsageError } from '../lib/run-bench.ts';
 import type { Workload } from './grids.ts';
 
-export const ADMIN_OPTIONS = {
-  admin: textOption('with --group, the admin API', 'host:port or a URL'),
-  'admin-token-file': textOption("with --group, the admin API's token", 'a file'),
-  'admin-ca': textOption('with --group, use HTTPS and trust these certificates', 'a PEM file'),
-};
-
-type SourceFlags = OptionValues<typeof ADMIN_OPTIONS> & {
-  readonly problem: string | undefined;
-  readonly group: string | undefined;
+export type SourceFlags = CredentialFlags & {
+  readonly problem?: string;
+  readonly group?: string;
+  readonly admin?: AdminEndpoint;
 };
 
 /** Reads the problem file or the running group, if there is one, as `headgate assign` does. */
@@ -32,7 +27,8 @@ export async function readGivenProblem(
   const { problem: file, group } = flags;
   if (file !== undefined) return readProblem({ file }, io);
   if (group === undefined) return undefined;
-  return readProblem({ group, admin: adminEndpoint(flags, io.environment) }, io);
+  const admin = withCredentials(flags.admin ?? defaultAdmin(io.environment), flags, io.environment);
+  return readProblem({ group, admin }, io);
 }
 
 /** Measures a problem as given and, if it has an assignment, after one more member has joined. */
@@ -64,16 +60,11 @@ function withNewMember({ departed: _, ...problem }: ProblemFile): ProblemFile {
   }
 }
 
-function adminEndpoint(flags: SourceFlags, environment: CommandIo['environment']): AdminEndpoint {
-  const { 'admin-token-file': adminTokenFile, 'admin-ca': adminCa } = flags;
-  const text = flags.admin ?? environment[ADDRESS_VARIABLES.admin];
-  let address: AdminEndpoint;
+function defaultAdmin(environment: CommandIo['environment']): AdminEndpoint {
+  const text = environment[ADDRESS_VARIABLES.admin];
   try {
-    address = text ? parseAdminAddress(text) : DEFAULT_ADMIN;
+    return text ? parseAdminAddress(text) : DEFAULT_ADMIN;
   } catch (error) {
-    const source = flags.admin === undefined ? ADDRESS_VARIABLES.admin : '--admin';
-    throw new UsageError(`${source} is invalid. ${errorMessage(error)}`);
+    throw new UsageError(`${ADDRESS_VARIABLES.admin} is invalid. ${errorMessage(error)}`);
   }
-  const credentials = { ...(adminTokenFile && { adminTokenFile }), ...(adminCa && { adminCa }) };
-  return withCredentials(address, credentials, environment);
 }

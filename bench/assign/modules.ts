@@ -7,17 +7,8 @@ import {
 } from '../../src/config/assignor-modules.ts';
 import { assignmentSettings } from '../../src/config/settings/assignment.ts';
 import { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
-import { type BenchOption, textOption, UsageError } from '../lib/command-line.ts';
+import { UsageError } from '../lib/run-bench.ts';
 import { RUN_DEADLINE_MS } from './pool-throughput.ts';
-
-const ENTRY = textOption('also measure a custom assignor (repeatable)', 'NAME=PATH');
-
-export const MODULE_OPTION: BenchOption<readonly string[] | undefined> = {
-  ...ENTRY,
-  defaultValue: undefined,
-  isRepeatable: true,
-  parse: (text) => (ENTRY.parse(text) === undefined ? undefined : [text]),
-};
 
 /** @throws {UsageError} If an entry is invalid. */
 export function parseModules(entries: readonly string[] = []): readonly AssignorModule[] {

@@ -1,6 +1,8 @@
 // The cases of `bench assign --members ... --tasks ...`.
 
+import type { Command } from 'commander';
 import { SUBTOPOLOGIES_MAX } from '../../machines/topology/topology-size.ts';
+import { integerParser, listParser } from '../../src/cli/flags.ts';
 import { limitSettings } from '../../src/config/settings/limits.ts';
 import { formatCount, formatNumber } from '../../src/lib/format.ts';
 import {
@@ -8,13 +10,7 @@ import {
   PROBLEM_STANDBYS_MAX,
   PROBLEM_TOTAL_STANDBYS_MAX,
 } from '../../src/problem/read-problem-file.ts';
-import {
-  countListOption,
-  countOption,
-  flagOption,
-  type OptionValues,
-  UsageError,
-} from '../lib/command-line.ts';
+import { UsageError } from '../lib/run-bench.ts';
 import { type CaseShape, createCase } from './cases.ts';
 import type { SizeAxis } from './chart.ts';
 import type { Workload } from './grids.ts';
@@ -23,21 +19,45 @@ export const TASKS_MAX = limitSettings['group.tasks.max'].defaultFor('kip');
 const TASKS_PER_MEMBER = 10;
 const DEFAULT_SUBTOPOLOGIES = 10;
 
-export const SIZE_OPTIONS = {
-  members: countListOption(undefined, 'members (stream threads)', PROBLEM_MEMBERS_MAX),
-  tasks: countListOption(undefined, 'active tasks', TASKS_MAX),
-  'members-per-process': countOption(undefined, 'num.stream.threads', PROBLEM_MEMBERS_MAX),
-  subtopologies: countOption(undefined, 'subtopologies that share the tasks', SUBTOPOLOGIES_MAX),
-  standbys: countOption(undefined, 'standbys per stateful task', PROBLEM_STANDBYS_MAX, 0),
-  'rack-aware': flagOption('spread replicas across two rack-aware tags'),
-};
+export function addSizeOptions(command: Command): Command {
+  return command
+    .option(
+      '--members <count,..>',
+      'members (stream threads)',
+      listParser(integerParser(1, PROBLEM_MEMBERS_MAX)),
+    )
+    .option('--tasks <count,..>', 'active tasks', listParser(integerParser(1, TASKS_MAX)))
+    .option(
+      '--members-per-process <count>',
+      'num.stream.threads',
+      integerParser(1, PROBLEM_MEMBERS_MAX),
+    )
+    .option(
+      '--subtopologies <count>',
+      'subtopologies that share the tasks',
+      integerParser(1, SUBTOPOLOGIES_MAX),
+    )
+    .option(
+      '--standbys <count>',
+      'standbys per stateful task',
+      integerParser(0, PROBLEM_STANDBYS_MAX),
+    )
+    .option('--rack-aware', 'spread replicas across two rack-aware tags');
+}
 
 export const SIZE_NOTES = `Sizes default to ${TASKS_PER_MEMBER} tasks per member, 1 member per process, 1 standby and ${DEFAULT_SUBTOPOLOGIES} subtopologies, of
 which every second one is stateful. Lists in --members and --tasks are paired in order. Without
 either, the group has 1,000 members, and --chart measures 10, 100, 1,000 and 10,000.
 The limit of ${formatNumber(TASKS_MAX)} tasks is the default of group.tasks.max. A problem file can be larger.`;
 
-export type SizeFlags = OptionValues<typeof SIZE_OPTIONS>;
+export type SizeFlags = {
+  readonly members?: readonly number[];
+  readonly tasks?: readonly number[];
+  readonly membersPerProcess?: number;
+  readonly subtopologies?: number;
+  readonly standbys?: number;
+  readonly rackAware?: boolean;
+};
 
 export type Size = Readonly<Record<SizeAxis, number>>;
 
@@ -92,7 +112,7 @@ export function sizesWorkload(
   flags: SizeFlags,
   assignors: readonly string[],
 ): Workload {
-  const { 'members-per-process': membersPerProcess = 1, standbys = 1, 'rack-aware': tags } = flags;
+  const { membersPerProcess = 1, standbys = 1, rackAware: tags = false } = flags;
   const fewestTasks = Math.min(...sizes.map(({ tasks }) => tasks));
   const { subtopologies = Math.min(DEFAULT_SUBTOPOLOGIES, fewestTasks) } = flags;
   if (subtopologies > fewestTasks) {

@@ -1,5 +1,5 @@
 import { LAST_RELEASE } from '../../test/support/released-build.ts';
-import { UsageError } from '../lib/command-line.ts';
+import { UsageError } from '../lib/run-bench.ts';
 import { DIRECT_EXAMPLE, type ExampleDeployment, GATEWAY_EXAMPLE } from './example-deployment.ts';
 import { TASKS } from './measurement.ts';
 import { SCENARIOS, type Scenario } from './scenarios.ts';

@@ -5,7 +5,7 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { isFree } from '../../test/support/oracle.ts';
 import { KAFKA_TOOLS, missingTool } from '../../test/support/prerequisites.ts';
-import { UsageError } from '../lib/command-line.ts';
+import { UsageError } from '../lib/run-bench.ts';
 import type { RunOptions } from './application.ts';
 import { type Case, stateBytesOf } from './case.ts';
 

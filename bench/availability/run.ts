@@ -2,15 +2,14 @@
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { dirname } from 'node:path';
-import { parseArgs } from 'node:util';
-import { errorMessage } from '../../machines/lib/error-message.ts';
+import { Command } from 'commander';
+import { integerParser, listOption, parseOutputFile } from '../../src/cli/flags.ts';
 import { onStopSignal } from '../../src/lib/on-stop-signal.ts';
 import { mainFile } from '../../test/support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { releasedMainFile } from '../../test/support/released-build.ts';
-import { UsageError } from '../lib/command-line.ts';
 import { describeMachine } from '../lib/output.ts';
+import { runBench, UsageError } from '../lib/run-bench.ts';
 import type { CaseResult, RunOptions } from './application.ts';
 import { logWithCpu, runBatches } from './batches.ts';
 import { type Case, COORDINATORS, parseCase } from './case.ts';
@@ -21,67 +20,92 @@ import { formatIntroduction, formatSummary, narrate } from './summary.ts';
 import { Testbed } from './testbed.ts';
 
 const THREADS_PER_CORE = 30;
-const HELP = `Usage: npm run bench:availability -- [options]
+const INTEGER_MAX = 999_999_999;
 
-Cases:
-  --suite A,B            ${Object.keys(SUITES).join(', ')}
-  --scenario A,B         ${Object.keys(SCENARIOS).join(', ')}
-  --arms A,B             the arms of --scenario (default: ${COORDINATORS.join()})
-  --case SCENARIO:ARM    one more case; repeatable
-  --only PATTERN         keep only the cases that match this regular expression
-  --list                 print the cases instead of running them
+type Flags = {
+  readonly suite?: string;
+  readonly scenario?: string;
+  readonly arms?: string;
+  readonly case?: readonly string[];
+  readonly only?: string;
+  readonly list?: boolean;
+  readonly json?: string;
+  readonly summary?: boolean;
+  readonly keep?: string;
+  readonly concurrency?: number;
+  readonly cap?: number;
+  readonly rest?: number;
+  readonly records?: number;
+  readonly valueBytes?: number;
+  readonly restoreRate: number;
+  readonly headgate?: string;
+  readonly set?: readonly string[];
+  readonly beforeStop?: string;
+  readonly port: number;
+};
 
-Options:
-  --json FILE            write the results to this file instead of standard output
-  --summary              show progress and a table of pauses instead of JSON, for a few cases
-  --keep DIR             keep logs, timelines and journals in this folder
-  --concurrency N        stream threads that may run at once (default: 30 per core)
-  --cap SECONDS          longest measurement of a case (default: 1800 for a deployment or a patient
-                         surge, 700 with a drain, otherwise 300)
-  --rest SECONDS         wait after setup until offset reports are current (default: 70)
-  --records N            changelog records per task (default: 100000)
-  --value-bytes N        seed the state with random values of this size and unordered keys
-  --restore-rate N       records restored per second and thread (default: 6000)
-  --headgate MAIN_JS     the build to measure (default: this one)
-  --set KEY=VALUE        a Headgate setting; repeatable
-  --before-stop COMMAND  a shell command that must succeed before each graceful stop
-  --port PORT            the first port; the broker and each case take ten (default: 29000)
-
-A suite can have its own defaults for --concurrency, --cap, --rest and --records. With several
+const NOTES = `A suite can have its own defaults for --concurrency, --cap, --rest and --records. With several
 suites, only the defaults that they share apply.
 
 bench/availability/README.md describes the arms and the results.`;
 
-function parseOptions() {
-  const text = { type: 'string' } as const;
-  const list = { type: 'string', multiple: true } as const;
-  const flag = { type: 'boolean' } as const;
-  try {
-    return parseArgs({
-      options: {
-        ...{ suite: text, scenario: text, arms: text, case: list, only: text, list: flag },
-        ...{ json: text, keep: text, cap: text, rest: text, records: text, 'restore-rate': text },
-        ...{ headgate: text, set: list, 'before-stop': text, port: text, help: flag },
-        ...{ concurrency: text, summary: flag, 'value-bytes': text },
-      },
-    }).values;
-  } catch (error) {
-    throw new UsageError(errorMessage(error));
-  }
-}
-
-type Flags = ReturnType<typeof parseOptions>;
-
-function integer(
-  flags: Flags,
-  name: 'cap' | 'rest' | 'records' | 'restore-rate' | 'value-bytes' | 'port' | 'concurrency',
-) {
-  const text = flags[name];
-  const min = name === 'rest' ? 0 : 1;
-  if (text === undefined) return undefined;
-  if (/^\d{1,9}$/.test(text) && Number(text) >= min) return Number(text);
-  throw new UsageError(`Cannot use --${name} "${text}": expected an integer of at least ${min}`);
-}
+const command = new Command('npm run bench:availability --')
+  .optionsGroup('Cases:')
+  .option('--suite <name,..>', `any of ${Object.keys(SUITES).join(', ')}`)
+  .option('--scenario <name,..>', `any of ${Object.keys(SCENARIOS).join(', ')}`)
+  .option('--arms <arm,..>', `the arms of --scenario (default: ${COORDINATORS.join()})`)
+  .addOption(listOption('--case <scenario:arm>', 'one more case (repeatable)'))
+  .option('--only <pattern>', 'keep only the cases that match this regular expression')
+  .option('--list', 'print the cases instead of running them')
+  .optionsGroup('Options:')
+  .option(
+    '--json <file>',
+    'write the results to this file instead of standard output',
+    parseOutputFile,
+  )
+  .option('--summary', 'show progress and a table of pauses instead of JSON, for a few cases')
+  .option('--keep <directory>', 'keep logs, timelines and journals in this folder')
+  .option(
+    '--concurrency <count>',
+    `stream threads that may run at once (default: ${THREADS_PER_CORE} per core)`,
+    integerParser(1, INTEGER_MAX),
+  )
+  .option(
+    '--cap <seconds>',
+    'longest measurement of a case (default: 1800 for a deployment or a patient surge, 700 with a drain, otherwise 300)',
+    integerParser(1, INTEGER_MAX),
+  )
+  .option(
+    '--rest <seconds>',
+    'wait after setup until offset reports are current (default: 70)',
+    integerParser(0, INTEGER_MAX),
+  )
+  .option(
+    '--records <count>',
+    'changelog records per task (default: 100000)',
+    integerParser(1, INTEGER_MAX),
+  )
+  .option(
+    '--value-bytes <bytes>',
+    'seed the state with random values of this size and unordered keys',
+    integerParser(1, INTEGER_MAX),
+  )
+  .option(
+    '--restore-rate <count>',
+    'records restored per second and thread',
+    integerParser(1, INTEGER_MAX),
+    6000,
+  )
+  .option('--headgate <file>', 'the main.js of the build to measure (default: this one)')
+  .addOption(listOption('--set <key=value>', 'a Headgate setting (repeatable)'))
+  .option('--before-stop <command>', 'a shell command that must succeed before each graceful stop')
+  .option(
+    '--port <port>',
+    'the first port; the broker and each case take ten',
+    integerParser(1, INTEGER_MAX),
+    29_000,
+  )
+  .addHelpText('after', `\n${NOTES}`);
 
 function selectCases({ suite, scenario, arms, only = '', ...flags }: Flags): Case[] {
   const suites = (suite?.split(',') ?? []).flatMap((name) => {
@@ -118,25 +142,20 @@ function describeResult(result: CaseResult): string {
   return `${group} ${scenario}:${arm}: ${error ?? figures + moved + drains + (scenario === 'skew' ? load : '')}`;
 }
 
-async function main(): Promise<number> {
-  const flags = withSuiteDefaults(parseOptions());
-  if (flags.help) {
-    console.log(HELP);
-    return 0;
-  }
+async function main(flags: Flags): Promise<void> {
   const cases = selectCases(flags);
   if (flags.list) {
     for (const { scenario, arm } of cases) console.log(`${scenario}:${arm}`);
-    return 0;
+    return;
   }
-  const concurrency = integer(flags, 'concurrency') ?? THREADS_PER_CORE * availableParallelism();
+  const concurrency = flags.concurrency ?? THREADS_PER_CORE * availableParallelism();
   const options: RunOptions = {
-    port: integer(flags, 'port') ?? 29_000,
-    records: integer(flags, 'records') ?? 100_000,
-    capS: integer(flags, 'cap'),
-    restS: integer(flags, 'rest') ?? 70,
-    restoreRate: integer(flags, 'restore-rate') ?? 6000,
-    valueBytes: integer(flags, 'value-bytes') ?? 0,
+    port: flags.port,
+    records: flags.records ?? 100_000,
+    capS: flags.cap,
+    restS: flags.rest ?? 70,
+    restoreRate: flags.restoreRate,
+    valueBytes: flags.valueBytes ?? 0,
     keep: flags.keep,
     savesCpu: flags.summary === true,
     mainFile: flags.headgate ?? mainFile,
@@ -144,10 +163,9 @@ async function main(): Promise<number> {
       ? await releasedMainFile()
       : undefined,
     headgateSettings: flags.set ?? [],
-    beforeStop: flags['before-stop'],
+    beforeStop: flags.beforeStop,
   };
-  for (const path of [options.mainFile, dirname(flags.json ?? '.')])
-    if (!existsSync(path)) throw new UsageError(`${path} does not exist`);
+  if (!existsSync(options.mainFile)) throw new UsageError(`${options.mainFile} does not exist`);
   checkDisk(cases, options);
   checkTools();
   await checkPorts(options.port, cases.length);
@@ -182,12 +200,9 @@ async function main(): Promise<number> {
   const print = (text: string) => new Promise((done) => process.stdout.write(text, done));
   if (flags.summary) await print(formatSummary(finished));
   else if (flags.json === undefined) await print(format());
-  return testbed.isInterrupted || finished.some(({ error }) => error !== undefined) ? 1 : 0;
+  if (testbed.isInterrupted || finished.some(({ error }) => error !== undefined))
+    process.exitCode = 1;
 }
 
-process.exit(
-  await main().catch((error) => {
-    console.error(errorMessage(error));
-    return error instanceof UsageError ? 2 : 1;
-  }),
-);
+await runBench<Flags>(command, (flags) => main(withSuiteDefaults(flags)));
+process.exit();

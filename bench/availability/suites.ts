@@ -318,10 +318,8 @@ const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
 /** Adds to the given flags each default on which all the selected suites agree. */
 export function withSuiteDefaults<Flags extends { readonly suite?: string }>(flags: Flags): Flags {
   const [first = {}, ...others] = flags.suite?.split(',').map((name) => SUITE_DEFAULTS[name]) ?? [];
-  const shared = Object.entries(first)
-    .filter(([flag, value]) =>
-      others.every((other) => other?.[flag as keyof SuiteDefaults] === value),
-    )
-    .map(([flag, value]) => [flag, String(value)]);
+  const shared = Object.entries(first).filter(([flag, value]) =>
+    others.every((other) => other?.[flag as keyof SuiteDefaults] === value),
+  );
   return { ...Object.fromEntries(shared), ...flags };
 }

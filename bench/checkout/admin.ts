@@ -6,24 +6,18 @@
 import type { ChildProcess } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Command, Option } from 'commander';
 import type { InstancesResponse } from '../../src/admin/api/types.ts';
+import { integerParser, listParser } from '../../src/cli/flags.ts';
 import { AdminClient } from '../../src/client/admin.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
 import { FakeDeployment } from '../../test/support/gateway/fake-deployment.ts';
 import { ambientEnvironment } from '../../test/support/headgate-process.ts';
 import { freePorts } from '../../test/support/oracle.ts';
 import { waitFor } from '../../test/support/wait-for.ts';
-import {
-  type BenchOption,
-  choiceOption,
-  countOption,
-  JSON_OPTION,
-  type OptionValues,
-  runBench,
-  UsageError,
-} from '../lib/command-line.ts';
 import { type Hold, longerHold, type MeasuredHold } from '../lib/loop-delay.ts';
 import { clearProgress, describeMachine, formatNumber, showProgress } from '../lib/output.ts';
+import { runBench, UsageError } from '../lib/run-bench.ts';
 import { measureServerHolds, withServer } from '../lib/server-process.ts';
 import { createClassicGroup } from './admin/classic-group.ts';
 import { MEMBERS, populate, TOPICS } from './admin/population.ts';
@@ -70,18 +64,11 @@ type Row = MeasuredHold & {
 
 const STORES = Object.keys(DEPLOYMENTS) as Store[];
 
-const routesOption: BenchOption<readonly string[] | undefined> = {
-  description: 'measure only the routes that contain one of these texts',
-  expected: 'comma-separated texts',
-  defaultValue: undefined,
-  parse: (text) => (text === '' ? undefined : text.split(',')),
-};
-
-const options = {
-  store: choiceOption(STORES, undefined, 'measure only this deployment'),
-  routes: routesOption,
-  groups: countOption(10_000, 'groups, including the large one', 100_000),
-  json: JSON_OPTION,
+type Flags = {
+  readonly store?: Store;
+  readonly routes?: readonly string[];
+  readonly groups: number;
+  readonly json?: boolean;
 };
 
 const notes = `By default, every route in /openapi.json is measured in three deployments: standalone with LevelDB and re2,
@@ -111,7 +98,7 @@ async function withInstances<T>(
   );
 }
 
-async function measureStore(store: Store, values: OptionValues<typeof options>): Promise<Row[]> {
+async function measureStore(store: Store, values: Flags): Promise<Row[]> {
   if (store !== 'kafka') {
     return withInstances(store, [], async (instances) => {
       const admin = await AdminClient.connect(
@@ -147,7 +134,7 @@ async function areShardsShared(all: readonly Instance[]): Promise<true | undefin
 async function measureRoutes(
   store: Store,
   instances: readonly Instance[],
-  { routes = [''], groups }: OptionValues<typeof options>,
+  { routes = [''], groups }: Flags,
 ): Promise<Row[]> {
   const { engine } = DEPLOYMENTS[store];
   const { address, origin, server } = instances[0] as Instance;
@@ -246,7 +233,18 @@ function printRows(rows: readonly Row[]): void {
   }
 }
 
-await runBench('bench:admin', { options, notes }, async (values) => {
+const command = new Command('npm run bench:admin --')
+  .addOption(new Option('--store <name>', 'measure only this deployment').choices(STORES))
+  .option(
+    '--routes <text,..>',
+    'measure only the routes that contain one of these texts',
+    listParser(String),
+  )
+  .option('--groups <count>', 'groups, including the large one', integerParser(1, 100_000), 10_000)
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async (values) => {
   if (!values.json) console.log(describeMachine());
   const failures: string[] = [];
   for (const store of values.store === undefined ? STORES : [values.store]) {

@@ -2,30 +2,21 @@
 // docs/reference/measurements.md.
 
 import { readFile, writeFile } from 'node:fs/promises';
+import { Command } from 'commander';
 import { errorMessage } from '../../machines/lib/error-message.ts';
-import {
-  countListOption,
-  flagOption,
-  formatLegend,
-  JSON_OPTION,
-  pathOption,
-  runBench,
-} from '../lib/command-line.ts';
-import { clearProgress, describeMachine } from '../lib/output.ts';
+import { integerParser, listParser, parseOutputFile } from '../../src/cli/flags.ts';
+import { clearProgress, describeMachine, formatLegend } from '../lib/output.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { drawChart } from './compare/chart.ts';
 import { type Figure, formatTable, parseReports, type Report } from './compare/report.ts';
 import { ROWS } from './compare/rows.ts';
 
-const options = {
-  rows: countListOption(
-    ROWS.map((_, index) => index + 1),
-    'rows to measure',
-    ROWS.length,
-  ),
-  quick: flagOption('use small workloads, only to check that the comparison runs'),
-  chart: pathOption('write an SVG chart of the ratios'),
-  from: pathOption('read the saved output of earlier runs instead of measuring'),
-  json: JSON_OPTION,
+type Flags = {
+  readonly rows: readonly number[];
+  readonly quick?: boolean;
+  readonly chart?: string;
+  readonly from?: string;
+  readonly json?: boolean;
 };
 
 const notes = `${formatLegend('Rows:', Object.fromEntries(ROWS.map(({ description }, index) => [index + 1, description])))}
@@ -36,8 +27,7 @@ Kafka has no warm-up tasks, a 4 GB heap, otherwise default JVM options, and four
 
 The last line of output is JSON. To combine runs, append their output to one file for --from.
 A chart is written only with --chart, for example --chart docs/images/comparison.svg.
-The comparison needs an idle Linux machine, JDK 17 and Maven. Row 1 also needs haproxy.
-`;
+The comparison needs an idle Linux machine, JDK 17 and Maven. Row 1 also needs haproxy.`;
 
 /** Stops at the first row that fails, and keeps the figures of the earlier ones. */
 async function measureRows(rows: readonly number[], quick: boolean): Promise<Report> {
@@ -69,7 +59,20 @@ async function readRows(rows: readonly number[], path: string): Promise<Report> 
 // Ctrl-C also reaches the child processes. Their failure ends the run, which stops the servers.
 process.once('SIGINT', clearProgress);
 
-await runBench('bench:compare', { options, notes }, async ({ rows, quick, chart, from, json }) => {
+const command = new Command('npm run bench:compare --')
+  .option(
+    '--rows <number,..>',
+    'rows to measure',
+    listParser(integerParser(1, ROWS.length)),
+    ROWS.map((_, index) => index + 1),
+  )
+  .option('--quick', 'use small workloads, only to check that the comparison runs')
+  .option('--chart <file>', 'write an SVG chart of the ratios', parseOutputFile)
+  .option('--from <file>', 'read the saved output of earlier runs instead of measuring')
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async ({ rows, quick = false, chart, from, json = false }) => {
   const report = await (from === undefined ? measureRows(rows, quick) : readRows(rows, from));
   if (report.figures.length === 0) throw new Error('There are no results for the selected rows');
   if (!json) console.log(`${formatTable(report)}\n`);

@@ -7,30 +7,26 @@ import { once } from 'node:events';
 import { readdir, writeFile } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import { Worker } from 'node:worker_threads';
+import { Command } from 'commander';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import type { OverviewResponse } from '../../src/admin/api/types.ts';
+import { integerParser, parseSeconds } from '../../src/cli/flags.ts';
 import { findChromium, rows } from '../../test/browser/browser.ts';
 import { HeadgateProcess } from '../../test/support/headgate-process.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
-import {
-  countOption,
-  JSON_OPTION,
-  type OptionValues,
-  runBench,
-  secondsOption,
-} from '../lib/command-line.ts';
 import { printResults } from '../lib/output.ts';
 import { quantile } from '../lib/quantile.ts';
+import { runBench } from '../lib/run-bench.ts';
 import type { LoadOptions } from './console-load.ts';
 
 const GROUP = 'large';
 const CONSOLES = 5;
 const WARM_UP_SECONDS = 3;
 
-const options = {
-  members: countOption(1_000, 'members of the group, each with ten stateful tasks', 5_000),
-  seconds: secondsOption(10, 'duration of the measurement with consoles, and of the one without'),
-  json: JSON_OPTION,
+type Flags = {
+  readonly members: number;
+  readonly seconds: number;
+  readonly json?: boolean;
 };
 
 const notes = `Every console shows the task view, which is the largest, and refreshes it once a second.
@@ -102,7 +98,7 @@ async function measureWithConsoles(load: Worker, origin: string, seconds: number
 async function compare(
   load: Worker,
   origin: string,
-  { seconds, json }: OptionValues<typeof options>,
+  { seconds, json = false }: Flags,
 ): Promise<void> {
   await heartbeatLatencies(load, WARM_UP_SECONDS);
   // Half of the baseline comes first and half last, so that drift affects both sides equally.
@@ -140,7 +136,23 @@ async function compare(
   );
 }
 
-await runBench('console', { options, notes }, (values) =>
+const command = new Command('npm run bench:console --')
+  .option(
+    '--members <count>',
+    'members of the group, each with ten stateful tasks',
+    integerParser(1, 5_000),
+    1_000,
+  )
+  .option(
+    '--seconds <seconds>',
+    'duration of the measurement with consoles, and of the one without',
+    parseSeconds,
+    10,
+  )
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, (values) =>
   inTemporaryFolder(async (dataDir) => {
     const server = HeadgateProcess.serveWithDefaults(dataDir, '--admin-port', '0');
     let load: Worker | undefined;

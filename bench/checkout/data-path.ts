@@ -3,13 +3,15 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Command, Option } from 'commander';
+import { integerParser } from '../../src/cli/flags.ts';
 import { throwIfError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { clientSecurityOf } from '../../test/support/security/client-security.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
-import { choiceOption, countOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { clearProgress, describeMachine, formatNumber, showProgress } from '../lib/output.ts';
 import { quantile } from '../lib/quantile.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { readCpuSeconds } from '../lib/server-process.ts';
 import {
   HOST,
@@ -29,17 +31,16 @@ const LATENCY_REQUESTS = 4_000;
 const FETCH_VERSION = 12;
 const RELAYS = ['haproxy', 'headgate'] as const;
 
-const options = {
-  records: countOption(1_000_000, 'records per run; half as many with TLS', 100_000_000),
-  rounds: countOption(3, 'runs through each relay', 100),
-  protocol: choiceOption(PROTOCOLS, undefined, 'measure only this protocol'),
-  json: JSON_OPTION,
+type Flags = {
+  readonly records: number;
+  readonly rounds: number;
+  readonly protocol?: (typeof PROTOCOLS)[number];
+  readonly json?: boolean;
 };
 const notes = `Kafka's performance tools produce and consume 1 KiB records on one broker, alternately through
 HAProxy and Headgate, after a warm-up run. The results are medians. Added latency is the round trip
 of an empty Fetch, less that of a direct connection. The last line of output is JSON.
-The benchmark needs Linux, Java, Maven and haproxy.
-`;
+The benchmark needs Linux, Java, Maven and haproxy.`;
 
 const LABELS = {
   cpuMsPerGiB: 'CPU per GiB relayed (ms)',
@@ -210,7 +211,19 @@ function printTable(protocol: Protocol, results: Results): void {
 // Ctrl-C also reaches the child processes. Their failure ends the run, which stops the broker.
 process.once('SIGINT', clearProgress);
 
-await runBench('data-path', { options, notes }, ({ records, rounds, protocol: only, json }) =>
+const command = new Command('node dist/bench/checkout/data-path.js')
+  .option(
+    '--records <count>',
+    'records per run; half as many with TLS',
+    integerParser(1, 100_000_000),
+    1_000_000,
+  )
+  .option('--rounds <count>', 'runs through each relay', integerParser(1, 100), 3)
+  .addOption(new Option('--protocol <name>', 'measure only this protocol').choices(PROTOCOLS))
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, ({ records, rounds, protocol: only, json = false }) =>
   inTemporaryFolder(async (folder) => {
     const payloadFile = join(folder, 'payload');
     await writeFile(payloadFile, randomBytes(RECORD_BYTES / 2).toString('hex'));

@@ -6,24 +6,34 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Command, Option } from 'commander';
+import { integerParser } from '../../src/cli/flags.ts';
 import { startDirectClient } from '../../test/support/direct/direct-application.ts';
 import { HeadgateProcess } from '../../test/support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { oracleSkipReason, startKafka } from '../../test/support/oracle.ts';
-import { choiceOption, countOption, runBench } from '../lib/command-line.ts';
 import { describeMachine } from '../lib/output.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { measureOutages } from './direct/outages.ts';
 import { measureThroughput } from './direct/throughput.ts';
 
-const options = {
-  only: choiceOption(['throughput', 'outages'], undefined, 'measure only this part'),
-  rounds: countOption(5, 'throughput rounds for each guarantee', 20),
-  seconds: countOption(180, 'the duration of an outage', 3_600),
+type Flags = {
+  readonly only?: 'throughput' | 'outages';
+  readonly rounds: number;
+  readonly seconds: number;
 };
 const notes = 'It takes about eight minutes, and needs an otherwise idle machine.';
 const OPTIMIZING_JVM = ['-XX:TieredStopAtLevel=4', '-Xms2g', '-Xmx2g'];
 
-await runBench('bench:direct', { options, notes }, async ({ only, rounds, seconds }) => {
+const command = new Command('npm run bench:direct --')
+  .addOption(
+    new Option('--only <part>', 'measure only this part').choices(['throughput', 'outages']),
+  )
+  .option('--rounds <count>', 'throughput rounds for each guarantee', integerParser(1, 20), 5)
+  .option('--seconds <seconds>', 'the duration of an outage', integerParser(1, 3_600), 180)
+  .addHelpText('after', `\n${notes.trimEnd()}`);
+
+await runBench<Flags>(command, async ({ only, rounds, seconds }) => {
   const skipReason = oracleSkipReason();
   if (skipReason !== undefined) throw new Error(skipReason);
   console.log(describeMachine());

@@ -1,6 +1,8 @@
 /** Measures heartbeats in a rollout of members that serve interactive queries, beside the last release. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Command } from 'commander';
+import { integerParser } from '../../src/cli/flags.ts';
 import { AdminClient } from '../../src/client/admin.ts';
 import { crc32c } from '../../src/wire/crc32c.ts';
 import { HeadgateProcess, mainFile } from '../../test/support/headgate-process.ts';
@@ -9,9 +11,9 @@ import { releasedMainFile } from '../../test/support/released-build.ts';
 import { WireClient } from '../../test/support/server/wire-client.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
 import { waitFor } from '../../test/support/wait-for.ts';
-import { countOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { printResults } from '../lib/output.ts';
 import { quantile } from '../lib/quantile.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { readCpuSeconds, SERVER_NODE_FLAGS } from '../lib/server-process.ts';
 import { CHANGELOG, QueryMember, SOURCE } from './endpoints/query-member.ts';
 
@@ -24,15 +26,26 @@ const REPLACEMENT_MS = 15_000;
 /** A response without the endpoint map is much shorter. */
 const MAP_BYTES_MIN = 1_000;
 
-const options = {
-  instances: countOption(249, `instances of ${THREADS} threads`, 1_000),
-  replacements: countOption(4, `instances to replace, one every ${REPLACEMENT_MS / 1000} s`, 100),
-  json: JSON_OPTION,
+type Flags = {
+  readonly instances: number;
+  readonly replacements: number;
+  readonly json?: boolean;
 };
 const notes = `The first column is the last release, and the second is this build. Each is a standalone coordinator
 with default settings. The checksum covers a response with the endpoint map, and must be the same in both.`;
 
-await runBench('endpoints', { options, notes }, async ({ instances, replacements, json }) => {
+const command = new Command('node dist/bench/checkout/endpoints.js')
+  .option('--instances <count>', `instances of ${THREADS} threads`, integerParser(1, 1_000), 249)
+  .option(
+    '--replacements <count>',
+    `instances to replace, one every ${REPLACEMENT_MS / 1000} s`,
+    integerParser(1, 100),
+    4,
+  )
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async ({ instances, replacements, json = false }) => {
   const results = [];
   for (const main of [await releasedMainFile(), mainFile]) {
     results.push(

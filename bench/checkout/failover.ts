@@ -11,30 +11,27 @@ import { readFileSync, statSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Command, Option } from 'commander';
 import { shardOf } from '../../machines/model/ids.ts';
+import { integerParser } from '../../src/cli/flags.ts';
 import { FailoverRig, LONG_TRANSACTIONS } from '../../test/support/ha/failover-rig.ts';
 import { haproxySkipReason } from '../../test/support/ha/haproxy.ts';
 import { type KafkaCluster, startKafkaCluster } from '../../test/support/kafka/cluster.ts';
 import type { CountingWorkload } from '../../test/support/kafka/counting-workload.ts';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { oracleSkipReason } from '../../test/support/oracle.ts';
-import { choiceOption, countOption, type OptionValues, runBench } from '../lib/command-line.ts';
 import { describeMachine } from '../lib/output.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { fillSegments, readShard } from './fill-segments.ts';
 
-const OPTIONS = {
-  only: choiceOption(
-    ['headgate', 'kafka', 'handover'],
-    undefined,
-    'measure one coordinator, or handovers with empty and full segments',
-  ),
-  stops: countOption(3, 'times to stop the Headgate owner with SIGTERM', 100),
-  kills: countOption(2, 'times to kill the Headgate owner', 100),
-  'segment-kib': countOption(15_800, 'the size of a full segment, which rolls at 16384', 16_000),
-  brokers: countOption(3, 'the number of brokers for --only handover', 3),
-  'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000),
+type Options = {
+  readonly only?: 'headgate' | 'kafka' | 'handover';
+  readonly stops: number;
+  readonly kills: number;
+  readonly segmentKib: number;
+  readonly brokers: number;
+  readonly sessionMs?: number;
 };
-type Options = OptionValues<typeof OPTIONS>;
 
 /** A common multiple of Headgate's shard count and the test cluster's offsets partition count. */
 const COMMON_PARTITIONS = 150;
@@ -101,7 +98,7 @@ async function measureHeadgate(
 ): Promise<void> {
   const groupId = 'gateway';
   const flags = ['--upstream', cluster.bootstrap];
-  if (options['session-ms']) flags.push('--set', `ha.session.timeout.ms=${options['session-ms']}`);
+  if (options.sessionMs) flags.push('--set', `ha.session.timeout.ms=${options.sessionMs}`);
   const instances = await rig.startInstances({ flags, hasBalancer: true });
   const pair = await startPair(rig, groupId, instances.bootstrap);
   await measure('Headgate, no fault', pair, async () => undefined);
@@ -163,7 +160,7 @@ async function compareSegments(
   await measureHandovers(rig, cluster, options, 'empty');
   await rig.stop();
   const sample = await readShard(cluster.bootstrap, 'empty', LAST_SHARD);
-  await fillSegments(cluster.bootstrap, 'full', sample, options['segment-kib'] * 1024);
+  await fillSegments(cluster.bootstrap, 'full', sample, options.segmentKib * 1024);
   await measureHandovers(rig, cluster, options, 'full');
   const segment = `1/data/full-state-${LAST_SHARD}/${'0'.repeat(20)}.log`;
   const mib = statSync(join(cluster.directory, segment)).size / 2 ** 20;
@@ -217,8 +214,28 @@ async function main(options: Options): Promise<void> {
   }
 }
 
-await runBench(
-  'failover',
-  { options: OPTIONS, notes: 'See "Failover" in docs/reference/measurements.md.\n' },
-  main,
-);
+const command = new Command('npm run bench:failover --')
+  .addOption(
+    new Option(
+      '--only <part>',
+      'measure one coordinator, or handovers with empty and full segments',
+    ).choices(['headgate', 'kafka', 'handover']),
+  )
+  .option(
+    '--stops <count>',
+    'times to stop the Headgate owner with SIGTERM',
+    integerParser(1, 100),
+    3,
+  )
+  .option('--kills <count>', 'times to kill the Headgate owner', integerParser(1, 100), 2)
+  .option(
+    '--segment-kib <kib>',
+    'the size of a full segment, which rolls at 16384',
+    integerParser(1, 16_000),
+    15_800,
+  )
+  .option('--brokers <count>', 'the number of brokers for --only handover', integerParser(1, 3), 3)
+  .option('--session-ms <ms>', 'ha.session.timeout.ms', integerParser(1, 300_000))
+  .addHelpText('after', '\nSee "Failover" in docs/reference/measurements.md.');
+
+await runBench(command, main);

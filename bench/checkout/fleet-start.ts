@@ -1,27 +1,42 @@
 /** Compares the CPU that starting a fleet takes with the last release, in alternating rounds. */
 
 import { join } from 'node:path';
+import { Command } from 'commander';
+import { integerParser } from '../../src/cli/flags.ts';
 import { formatHostPort } from '../../src/lib/host-port.ts';
 import { releasedMainFile } from '../../test/support/released-build.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
-import { countOption, flagOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { printResults } from '../lib/output.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { LONG_SESSIONS, withDefaultServer } from '../lib/server-process.ts';
 import { runWorkload } from './compare/coordinators.ts';
 import { fleetStart, javaStart, NO_INITIAL_DELAY } from './compare/rows.ts';
 
-const options = {
-  groups: countOption(100, 'groups of 100 members', 1_000),
-  pairs: countOption(5, 'pairs of rounds, after one that is discarded', 100),
-  stateful: flagOption(
-    'start the Java members of row 6 of bench:compare, instead of those of row 5',
-  ),
-  json: JSON_OPTION,
+type Flags = {
+  readonly groups: number;
+  readonly pairs: number;
+  readonly stateful?: boolean;
+  readonly json?: boolean;
 };
 const notes = `Both servers are standalone. The ratio divides this build's median by that of the last release.
 It needs an idle Linux machine, because single pairs differ by far more than the target.`;
 
-await runBench('fleet-start', { options, notes }, async ({ groups, pairs, stateful, json }) => {
+const command = new Command('node dist/bench/checkout/fleet-start.js')
+  .option('--groups <count>', 'groups of 100 members', integerParser(1, 1_000), 100)
+  .option(
+    '--pairs <count>',
+    'pairs of rounds, after one that is discarded',
+    integerParser(1, 100),
+    5,
+  )
+  .option(
+    '--stateful',
+    'start the Java members of row 6 of bench:compare, instead of those of row 5',
+  )
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async ({ groups, pairs, stateful, json = false }) => {
   const members = 100 * groups;
   const flags = stateful ? javaStart(members, groups) : fleetStart(members);
   const workload = { mode: 'join', warmupRounds: 1, rounds: pairs, flags } as const;

@@ -3,8 +3,10 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { Command } from 'commander';
 import type { Clock } from '../../actors/ports.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
+import { integerParser } from '../../src/cli/flags.ts';
 import { LagSampler } from '../../src/lag/lag-sampler.ts';
 import type { OffsetSource } from '../../src/lag/ports.ts';
 import { UpstreamOffsets } from '../../src/lag/upstream-offsets.ts';
@@ -13,29 +15,23 @@ import { limitHeapGrowth } from '../../src/lib/limit-heap-growth.ts';
 import { createUpstream } from '../../src/upstream/create-upstream.ts';
 import { classicGroup, stableGroup } from '../../test/lag/simulation.ts';
 import { RecordingLogger } from '../../test/support/recording-logger.ts';
-import { countOption, type OptionValues, runBench } from '../lib/command-line.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { BROKERS, committedAt, endAt, STOPPED_PREFIX } from './lag-cluster.ts';
 import { observeStoppedGroups } from './lag-stopped-groups.ts';
 
 const MINUTE_MS = 60_000;
 const MIB = 2 ** 20;
-const options = {
-  groups: countOption(1_000, 'groups, half of them classic, each with a topic of its own', 2_500),
-  stopped: countOption(
-    0,
-    'of the classic groups that have stopped while their input grows',
-    1_250,
-    0,
-  ),
-  tasks: countOption(100, 'tasks per group', 10_000),
-  interval: countOption(30, 'seconds between samples', 60),
-  rounds: countOption(3, 'measured rounds', 100),
+type Flags = {
+  readonly groups: number;
+  readonly stopped: number;
+  readonly tasks: number;
+  readonly interval: number;
+  readonly rounds: number;
 };
 const notes = `An hour of history is first filled in with a fast clock. The measured rounds then run in real
-time, against ${BROKERS} simulated brokers in another process. Memory is the growth since before the first sample.
-`;
+time, against ${BROKERS} simulated brokers in another process. Memory is the growth since before the first sample.`;
 
-async function measure(values: OptionValues<typeof options>, cluster: ChildProcess): Promise<void> {
+async function measure(values: Flags, cluster: ChildProcess): Promise<void> {
   const { groups, stopped, tasks, interval, rounds } = values;
   const nextMessage = async () => (await once(cluster, 'message'))[0] as number;
   const takeRequestCount = () => {
@@ -162,7 +158,25 @@ function memoryAfterCollection(): { readonly retained: number; readonly rss: num
   return { retained: heapUsed + arrayBuffers, rss };
 }
 
-await runBench('bench:lag', { options, notes }, async (values) => {
+const command = new Command('npm run bench:lag --')
+  .option(
+    '--groups <count>',
+    'groups, half of them classic, each with a topic of its own',
+    integerParser(1, 2_500),
+    1_000,
+  )
+  .option(
+    '--stopped <count>',
+    'of the classic groups that have stopped while their input grows',
+    integerParser(0, 1_250),
+    0,
+  )
+  .option('--tasks <count>', 'tasks per group', integerParser(1, 10_000), 100)
+  .option('--interval <seconds>', 'seconds between samples', integerParser(1, 60), 30)
+  .option('--rounds <count>', 'measured rounds', integerParser(1, 100), 3)
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async (values) => {
   if (values.groups * values.tasks > 250_000) throw new Error('Use at most 250000 tasks in all');
   if (2 * values.stopped > values.groups) throw new Error('At most half of the groups can stop');
   limitHeapGrowth();

@@ -6,7 +6,9 @@
 import { deepStrictEqual } from 'node:assert';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Command } from 'commander';
 import { chromium } from 'playwright-core';
+import { integerParser } from '../../src/cli/flags.ts';
 import { AdminClient } from '../../src/client/admin.ts';
 import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import { findChromium, rows } from '../../test/browser/browser.ts';
@@ -15,9 +17,9 @@ import { CountingWorkload } from '../../test/support/kafka/counting-workload.ts'
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';
 import { startKafka } from '../../test/support/oracle.ts';
 import { inTemporaryFolder } from '../../test/support/temporary-folder.ts';
-import { countOption, JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { clearProgress, printResults, type ResultRow, showProgress } from '../lib/output.ts';
 import { quantile } from '../lib/quantile.ts';
+import { runBench } from '../lib/run-bench.ts';
 import {
   BULK_TOPIC,
   replaceGroups,
@@ -36,7 +38,10 @@ const PARTITION_COUNTS = { in: 4, out: 1, [TASKS_TOPIC]: 40, [BULK_TOPIC]: 1 };
 /** Keeps the bulk topic from filling the disk. */
 const BROKER_SETTINGS = { 'log.retention.bytes': 256 * MIB, 'log.segment.bytes': 64 * MIB };
 
-const options = { minutes: countOption(20, 'duration of the load', 1_440), json: JSON_OPTION };
+type Flags = {
+  readonly minutes: number;
+  readonly json?: boolean;
+};
 
 const notes = `Each column covers a fifth of the run. The gateway has default settings, except that
 journal.max.bytes is ${JOURNAL_MAX_MIB} MiB, so that the journal reaches its limit early.
@@ -150,6 +155,11 @@ async function soak(folder: string, minutes: number): Promise<Period[]> {
   }
 }
 
-await runBench('soak', { options, notes }, async ({ minutes, json }) => {
+const command = new Command('npm run bench:soak --')
+  .option('--minutes <minutes>', 'duration of the load', integerParser(1, 1_440), 20)
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async ({ minutes, json = false }) => {
   printResults(await inTemporaryFolder((folder) => soak(folder, minutes)), ROWS, json);
 });

@@ -1,11 +1,12 @@
 /** Measures the Timeline view of a group with 10,000 tasks and a full journal. It needs chromium. */
 
+import { Command } from 'commander';
 import { chromium } from 'playwright-core';
 import { AdminClient } from '../../src/client/admin.ts';
 import { findChromium } from '../../test/browser/browser.ts';
 import { freePorts } from '../../test/support/oracle.ts';
-import { JSON_OPTION, runBench } from '../lib/command-line.ts';
 import { printResults } from '../lib/output.ts';
+import { runBench } from '../lib/run-bench.ts';
 import { measureServerHolds, withServer } from '../lib/server-process.ts';
 import { createLargeGroup, LARGE, TOPICS } from './admin/population.ts';
 
@@ -19,7 +20,11 @@ const PAINTED = `new Promise((done, fail) => {
 const notes = `Each round uses a new browser context. The first also reads the journal from the store.
 A hold is the longest turn of the server's event loop, without the time that it waited for a core.`;
 
-await runBench('timeline', { options: { json: JSON_OPTION }, notes }, async ({ json }) => {
+const command = new Command('node dist/bench/checkout/timeline.js')
+  .option('--json', 'print JSON instead of a table')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<{ readonly json?: boolean }>(command, async ({ json = false }) => {
   const port = await freePorts(1);
   const origin = `http://127.0.0.1:${port}`;
   await withServer([`admin.port=${port}`], async (server, address) => {

@@ -50,3 +50,10 @@ export function showProgress(text: string): void {
 export function clearProgress(): void {
   if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE);
 }
+
+/** Formats a help section of terms and their descriptions. */
+export function formatLegend(heading: string, entries: Readonly<Record<string, string>>): string {
+  const width = Math.max(...Object.keys(entries).map((term) => term.length));
+  const lines = Object.entries(entries).map(([term, text]) => `  ${term.padEnd(width)}  ${text}\n`);
+  return `${heading}\n${lines.join('')}`;
+}

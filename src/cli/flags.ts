@@ -1,13 +1,18 @@
 /** Options and argument parsers that several commands share. */
 
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { ADDRESS_VARIABLES } from '../config/entries.ts';
 import { type HostPort, parseHostPort } from '../lib/host-port.ts';
 import type { CommandIo } from './command-io.ts';
 import type { AdminEndpoint } from './fetch-admin.ts';
+import { parseDurationMs } from './parse-time.ts';
 
 export const DEFAULT_ADMIN: HostPort = { host: '127.0.0.1', port: 10_093 };
+/** Limits the timing samples that one measurement of a benchmark keeps in memory. */
+const SECONDS_MAX = 600;
 
 /** Creates a repeatable option whose value is the list of its arguments, or undefined if unused. */
 export function listOption(flags: string, description: string): RepeatableOption {
@@ -89,6 +94,46 @@ export function boundedIntegerParser(max: number | bigint): (text: string) => st
     if (/^\d{1,19}$/.test(text) && BigInt(text) <= max) return text;
     throw new InvalidArgumentError(`Expected an integer from 0 to ${max}.`);
   };
+}
+
+/** Creates a parser for integers. It rejects a leading zero, so that `1,050` is not a valid list. */
+export function integerParser(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const number = /^(0|[1-9]\d*)$/.test(text) ? Number(text) : Number.NaN;
+    if (number >= min && number <= max) return number;
+    const isGrouped = /(^0|[,_]\d)\d\d$/.test(text);
+    const advice = isGrouped ? ' Write numbers without a thousands separator.' : '';
+    throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.${advice}`);
+  };
+}
+
+/** Creates a parser for comma-separated values. */
+export function listParser<T>(parseItem: (text: string) => T): (text: string) => readonly T[] {
+  return (text) => text.split(',').map((item) => parseItem(item));
+}
+
+export function oneOf<Choice extends string>(choices: readonly Choice[]): (text: string) => Choice {
+  return (text) => {
+    const choice = choices.find((each) => each === text);
+    if (choice === undefined)
+      throw new InvalidArgumentError(`Expected one of ${choices.join(', ')}.`);
+    return choice;
+  };
+}
+
+/** Parses the length of a measurement: a number of seconds, or a duration such as `1m30s`. */
+export function parseSeconds(text: string): number {
+  const seconds = /^\d+(\.\d+)?$/.test(text)
+    ? Number(text)
+    : (parseDurationMs(text) ?? Number.NaN) / 1_000;
+  if (seconds <= SECONDS_MAX) return seconds;
+  throw new InvalidArgumentError(`Expected a number from 0 to ${SECONDS_MAX}.`);
+}
+
+/** Checks the directory of a file that is written at the end of a long run. */
+export function parseOutputFile(text: string): string {
+  if (text !== '' && existsSync(dirname(text))) return text;
+  throw new InvalidArgumentError('Expected a file in an existing directory.');
 }
 
 /** Marks an option as exempt from {@link rejectDuplicateOptions}. */

@@ -1,4 +1,4 @@
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { Command, Option } from 'commander';
 import { charts } from '../../machines/charts/index.ts';
 import { CHART_FORMATS, type ChartFormat } from '../charts/render-chart.ts';
 import type { AdminClient } from '../client/admin.ts';
@@ -17,6 +17,7 @@ import {
   adminOption,
   applyAddressVariables,
   listOption,
+  oneOf,
   rejectDuplicateOptions,
   requireFileNames,
 } from './flags.ts';
@@ -251,12 +252,4 @@ function addBench(program: Command): void {
     .passThroughOptions()
     .addHelpText('after', `\nBenchmarks:\n${lines.join('\n')}`)
     .action((name: string, args: readonly string[]) => runBenchmark(name, args));
-}
-
-function oneOf(choices: readonly string[]): (text: string) => string {
-  return (text) => {
-    if (!choices.includes(text))
-      throw new InvalidArgumentError(`Expected one of ${choices.join(', ')}.`);
-    return text;
-  };
 }

@@ -6,14 +6,14 @@ import { selectGrid } from '../../bench/assign.ts';
 import { projectRoot } from '../support/oracle.ts';
 
 describe('bench assign', () => {
-  const defaults = { grid: undefined, json: false, 'against-kafka': false, start: 'own' } as const;
+  const defaults = { start: 'own' } as const;
 
   it('uses the quick grid without arguments', () => {
     expect(selectGrid(defaults)).to.equal('quick');
   });
 
   it('uses gate-sticky for JSON output and with Kafka, unless a grid is given', () => {
-    for (const flags of [{ json: true }, { 'against-kafka': true }, { start: 'kafka' }] as const) {
+    for (const flags of [{ json: true }, { againstKafka: true }, { start: 'kafka' }] as const) {
       expect(selectGrid({ ...defaults, ...flags })).to.equal('gate-sticky');
       expect(selectGrid({ ...defaults, ...flags, grid: 'quick' })).to.equal('quick');
     }

@@ -59,7 +59,6 @@ describe('benchmark programs with only the packaged files', function () {
     ['churn --groups 1000 --members 1000', 2, '--groups x --members'],
     ['churn --groups 1000 --tasks 100000', 2, '--groups x --tasks'],
     ['churn --rate 100000 --seconds 1000', 2, '--rate x --seconds x --rounds'],
-    ['heartbeats --members 999999999', 2, 'from 1 to 20000'],
   ] as const) {
     it(`refuses "${command}" in one line`, () => {
       const result = run(command);
@@ -69,4 +68,13 @@ describe('benchmark programs with only the packaged files', function () {
         .and.to.contain(reason);
     });
   }
+
+  it('refuses an invalid value as the other commands do', () => {
+    expect(run('heartbeats --members 999999999')).to.deep.equal({
+      status: 2,
+      stdout: '',
+      stderr:
+        "error: option '--members <count>' argument '999999999' is invalid. Expected an integer from 1 to 20000.\n(use --help for usage)\n",
+    });
+  });
 });

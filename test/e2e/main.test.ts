@@ -88,7 +88,7 @@ describe('the headgate executable', function () {
     expect(help.out).to.match(/^Usage: headgate bench refine /);
     const wrong = await run('bench', 'refine', '--seconds', 'x');
     expect([wrong.code, wrong.out]).to.deep.equal([2, '']);
-    expect(wrong.err).to.match(/^Cannot use --seconds "x": .*\n$/);
+    expect(wrong.err).to.match(/^error: option '--seconds <seconds>' argument 'x' is invalid\./);
   });
 
   it('serves until SIGTERM and locks its store', () =>

@@ -1,6 +1,7 @@
 // Runs new seeds of the models and of real applications, and prints how to replay each failure.
 
 import { randomInt } from 'node:crypto';
+import { Command } from 'commander';
 import { FAULT_KINDS } from '../../bench/availability/random/application-case.ts';
 import {
   BATCH_SIZE,
@@ -10,14 +11,8 @@ import {
   FIRST_TAKEOVER_SEED,
 } from '../../bench/availability/random/generate-case.ts';
 import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
-import {
-  type BenchOption,
-  choiceListOption,
-  countOption,
-  flagOption,
-  runBench,
-  UsageError,
-} from '../../bench/lib/command-line.ts';
+import { runBench, UsageError } from '../../bench/lib/run-bench.ts';
+import { integerParser, listParser, oneOf } from '../../src/cli/flags.ts';
 import { missingPrerequisite, searchApplications } from './search-applications.ts';
 import { MODELS, type ModelName, searchModels } from './search-models.ts';
 import { searchVerdicts } from './search-verdicts.ts';
@@ -28,45 +23,55 @@ const SEED_MAX = 2 ** 31 - 1;
 const OVERLAPPING_BATCHES = 7_000_000;
 const DEFAULT_MINUTES = 20;
 const MODEL_NAMES = Object.keys(MODELS) as ModelName[];
+const FAULTS: readonly string[] = [...FAULT_KINDS, 'overlapping'];
 
-const models: BenchOption<readonly ModelName[] | undefined> = {
-  description: 'the models to search',
-  expected: `all, or a comma-separated list of ${MODEL_NAMES.join(', ')}`,
-  defaultValue: undefined,
-  parse(text) {
-    if (text === 'all') return MODEL_NAMES;
-    const names = text.split(',').map((item) => MODEL_NAMES.find((name) => name === item));
-    return names.every((name) => name !== undefined) ? [...new Set(names)] : undefined;
-  },
-};
+function parseModels(text: string): readonly ModelName[] {
+  return text === 'all' ? MODEL_NAMES : [...new Set(listParser(oneOf(MODEL_NAMES))(text))];
+}
 
-const options = {
-  minutes: countOption(undefined, 'start no new seed after this time', 7 * 24 * 60),
-  models,
-  seeds: countOption(undefined, 'the number of seeds for each model', SEED_MAX),
-  applications: countOption(undefined, 'the number of application cases', SEED_MAX),
-  faults: choiceListOption(
-    [...FAULT_KINDS, 'overlapping'],
-    'run only the applications with these faults',
-  ),
-  verdicts: countOption(
-    undefined,
-    'check the diagnosis of this many applications instead',
-    SEED_MAX,
-  ),
-  release: flagOption('run the applications against the last release'),
-  secured: flagOption('run the applications on three brokers with TLS and SASL'),
-  seed: countOption(undefined, 'the first seed', SEED_MAX),
+type Flags = {
+  readonly minutes?: number;
+  readonly models?: readonly ModelName[];
+  readonly seeds?: number;
+  readonly applications?: number;
+  readonly faults?: readonly string[];
+  readonly verdicts?: number;
+  readonly release?: boolean;
+  readonly secured?: boolean;
+  readonly seed?: number;
 };
 
 const notes = `Without --models, --seeds and --applications, the models and the applications get half of the time each.
 The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is given. The first seed is random.
 The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout. From seed ${FIRST_OPTIONAL_STANDBY_SEED} on, it requires no standby.
 From seed ${FIRST_OVERLAPPING_SEED} on, they have the fault overlapping, which runs only if it or such a seed is named.
-The exit code is 1 if a seed violates a promise, or if the machine was too slow to judge a batch.
-`;
+The exit code is 1 if a seed violates a promise, or if the machine was too slow to judge a batch.`;
 
-await runBench('search', { options, notes }, async (values) => {
+const command = new Command('npm run search --')
+  .option('--minutes <minutes>', 'start no new seed after this time', integerParser(1, 7 * 24 * 60))
+  .option(
+    '--models <name,..>',
+    `the models to search: all, or any of ${MODEL_NAMES.join(', ')}`,
+    parseModels,
+  )
+  .option('--seeds <count>', 'the number of seeds for each model', integerParser(1, SEED_MAX))
+  .option('--applications <count>', 'the number of application cases', integerParser(1, SEED_MAX))
+  .option(
+    '--faults <name,..>',
+    `run only the applications with these faults: any of ${FAULTS.join(', ')}`,
+    listParser(oneOf(FAULTS)),
+  )
+  .option(
+    '--verdicts <count>',
+    'check the diagnosis of this many applications instead',
+    integerParser(1, SEED_MAX),
+  )
+  .option('--release', 'run the applications against the last release')
+  .option('--secured', 'run the applications on three brokers with TLS and SASL')
+  .option('--seed <number>', 'the first seed', integerParser(1, SEED_MAX))
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async (values) => {
   const isOverlapping =
     values.seed === undefined
       ? values.faults?.join() === 'overlapping'
@@ -121,7 +126,7 @@ await runBench('search', { options, notes }, async (values) => {
   if (hasApplications)
     await searchApplications(
       limits(values.applications, isTimeShared),
-      { isReleased: values.release, isSecured: values.secured, faults },
+      { isReleased: values.release ?? false, isSecured: values.secured ?? false, faults },
       tally,
     );
   report();

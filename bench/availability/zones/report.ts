@@ -17,7 +17,7 @@ export type GroupResult = {
 };
 type Tasks = readonly TaskResult[];
 
-const HEADINGS = [
+export const HEADINGS = [
   'Arm',
   'Sum',
   'Ratio',
@@ -44,10 +44,10 @@ export function violationsOf({ id, arm, tasks, deaths, removals }: GroupResult):
 }
 
 /**
- * Returns the headings, a row for the floor (the delay of the input itself), and one row for each
+ * Returns a row for the floor (the delay of the input itself), and one row for each
  * arm with the medians of its groups in seconds.
  */
-export function tableOf(floor: Tasks, results: readonly GroupResult[]): readonly string[][] {
+export function rowsOf(floor: Tasks, results: readonly GroupResult[]): readonly string[][] {
   const arms = new Map(results.map(({ arm }) => [arm.name, arm]));
   const rows = [...arms.values()].map((arm) => {
     const own = results.filter((result) => result.arm.name === arm.name);
@@ -57,21 +57,7 @@ export function tableOf(floor: Tasks, results: readonly GroupResult[]): readonly
       .map(({ afterMs }) => seconds(afterMs));
     return [arm.name, ...figuresOf(own, baseline), removals.join(' ') || '-'];
   });
-  return [HEADINGS, ['floor', ...figuresOf([{ tasks: floor }], []), '-'], ...rows];
-}
-
-export function formatTable(rows: readonly string[][]): string {
-  const widths = HEADINGS.map((_, column) =>
-    Math.max(...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  return rows
-    .map((row) =>
-      row
-        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
-    .join('\n');
+  return [['floor', ...figuresOf([{ tasks: floor }], []), '-'], ...rows];
 }
 
 type Groups = readonly { readonly tasks: Tasks }[];

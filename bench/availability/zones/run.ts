@@ -2,23 +2,18 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Command, Option } from 'commander';
+import { integerParser, listParser, parseSeconds } from '../../../src/cli/flags.ts';
+import { formatTable } from '../../../src/cli/output/table.ts';
 import { libraryJar } from '../../../test/support/direct/java-library.ts';
 import { haproxySkipReason } from '../../../test/support/ha/haproxy.ts';
 import { oracleSkipReason } from '../../../test/support/oracle.ts';
-import {
-  choiceOption,
-  countOption,
-  flagOption,
-  runBench,
-  secondsOption,
-  textListOption,
-  textOption,
-} from '../../lib/command-line.ts';
 import { describeMachine } from '../../lib/output.ts';
+import { runBench } from '../../lib/run-bench.ts';
 import { parseArm } from './arm.ts';
 import { Deployment, LOSSES } from './deployment.ts';
 import { logProgress, observeLoss } from './observe-loss.ts';
-import { formatTable, tableOf, violationsOf } from './report.ts';
+import { HEADINGS, rowsOf, violationsOf } from './report.ts';
 
 const DEFAULT_ARMS = [
   'kafka+short',
@@ -29,21 +24,30 @@ const DEFAULT_ARMS = [
 ];
 /** Kafka with its default timeouts is the baseline of no ratio, so it runs as one group to save CPU. */
 const DEFAULT_TIMEOUTS_ARM = 'kafka';
-const options = {
-  lose: choiceOption(LOSSES, 'zone', 'what freezes'),
-  arms: textListOption('the set-ups to compare', 'comma-separated arms'),
-  groups: countOption(3, 'groups for each arm', 9),
-  'session-ms': countOption(undefined, 'ha.session.timeout.ms', 300_000, 6_000),
-  sasl: flagOption('use SASL and ACLs'),
-  cap: secondsOption(80, 'the longest observation'),
-  keep: textOption('where to save the results, journals and logs', 'a directory'),
+type Flags = {
+  readonly lose: (typeof LOSSES)[number];
+  readonly arms?: readonly string[];
+  readonly groups: number;
+  readonly sessionMs?: number;
+  readonly sasl?: boolean;
+  readonly cap: number;
+  readonly keep?: string;
 };
 const notes = `The default arms are ${DEFAULT_ARMS.join()},
 and one group of ${DEFAULT_TIMEOUTS_ARM}.
-bench/availability/zones/README.md explains the arms and the figures.
-`;
+bench/availability/zones/README.md explains the arms and the figures.`;
 
-await runBench('dist/bench/availability/zones/run.js', { options, notes }, async (flags) => {
+const command = new Command('node dist/bench/availability/zones/run.js')
+  .addOption(new Option('--lose <what>', 'what freezes').choices(LOSSES).default('zone'))
+  .option('--arms <arm,..>', 'the set-ups to compare', listParser(String))
+  .option('--groups <count>', 'groups for each arm', integerParser(1, 9), 3)
+  .option('--session-ms <ms>', 'ha.session.timeout.ms', integerParser(6_000, 300_000))
+  .option('--sasl', 'use SASL and ACLs')
+  .option('--cap <seconds>', 'the longest observation', parseSeconds, 80)
+  .option('--keep <directory>', 'where to save the results, journals and logs')
+  .addHelpText('after', `\n${notes}`);
+
+await runBench<Flags>(command, async (flags) => {
   const { lose, keep } = flags;
   const arms = (flags.arms ?? DEFAULT_ARMS).map(parseArm);
   const missingTool = oracleSkipReason() ?? haproxySkipReason();
@@ -58,10 +62,10 @@ await runBench('dist/bench/availability/zones/run.js', { options, notes }, async
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => interruption.abort());
 
-  const deployment = new Deployment(lose, flags['session-ms']);
+  const deployment = new Deployment(lose, flags.sessionMs);
   try {
     logProgress('Starting the brokers');
-    await deployment.startKafka(flags.sasl);
+    await deployment.startKafka(flags.sasl ?? false);
     const groups = Array.from({ length: flags.groups }, () => arms).flat();
     if (flags.arms === undefined) groups.push(parseArm(DEFAULT_TIMEOUTS_ARM));
     const observation = await observeLoss(
@@ -76,7 +80,7 @@ await runBench('dist/bench/availability/zones/run.js', { options, notes }, async
     console.log(
       `Lost a ${lose} at ${new Date(lostAtMs).toISOString()}, and observed for ${observedS} s`,
     );
-    console.log(`${describeMachine()}\n${formatTable(tableOf(floor, results))}`);
+    process.stdout.write(`${describeMachine()}\n${formatTable(HEADINGS, rowsOf(floor, results))}`);
     const failures = [...flaws, ...results.flatMap(violationsOf)];
     if (failures.length > 0) throw new Error(failures.join('\n'));
   } finally {

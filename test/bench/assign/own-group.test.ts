@@ -5,8 +5,8 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { AssignReport } from '../../../bench/assign/report.ts';
-import { OPTIONS, plan } from '../../../bench/assign.ts';
-import { parseCommandLine } from '../../../bench/lib/command-line.ts';
+import { type AssignFlags, createCommand, plan } from '../../../bench/assign.ts';
+import { parseFlags } from '../../../bench/lib/run-bench.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
 import type { ProblemFile } from '../../../src/problem/problem-file.ts';
 import { readProblemFile } from '../../../src/problem/read-problem-file.ts';
@@ -23,8 +23,8 @@ const TOKEN = 'a-token-of-the-admin-api';
 const UNTIMED = '--warm 0 --measure 0';
 
 async function planOf(args: string) {
-  const command = parseCommandLine('assign', args.split(' '), OPTIONS);
-  return command.kind === 'run' ? plan(command.values) : expect.fail('Expected a run');
+  const command = createCommand().configureOutput({ writeErr() {} });
+  return plan(parseFlags<AssignFlags>(command, args.split(' ')));
 }
 
 async function casesOf(args: string): Promise<ProblemFile[]> {
@@ -258,17 +258,32 @@ describe("bench assign with the user's own group", function () {
     ['--members 5 --chart a.svg', 'expected two or more sizes'],
     ['--members 5,5 --chart a.svg', 'expected two or more sizes'],
     ['--chart a.png', 'expected a name that ends with .svg'],
-    ['--grid small --standbys 0', 'Cannot use --grid with --standbys'],
-    ['--grid small --assignor sticky', 'Cannot use --grid with --assignor'],
-    ['--grid small --module a=b', 'Cannot use --grid with --module'],
+    [
+      '--grid small --standbys 0',
+      "'--grid <name>' cannot be used with option '--standbys <count>'",
+    ],
+    [
+      '--grid small --assignor sticky',
+      "'--grid <name>' cannot be used with option '--assignor <name,..>'",
+    ],
+    [
+      '--grid small --module a=b',
+      "'--grid <name>' cannot be used with option '--module <name=path>'",
+    ],
     ['--module a.mjs', 'is not of the form name=path'],
     ['--module sticky=a.mjs', 'the name of a built-in assignor'],
-    ['--module --json', 'expected NAME=PATH'],
-    ['--problem a.json --chart a.svg', 'Cannot use --problem with --chart'],
-    ['--problem a.json --group orders', 'Cannot use --problem with --group'],
-    ['--admin localhost:1', 'Cannot use --admin without --group'],
-    ['--group --json', 'Cannot use --group "--json": expected a group id'],
-    ['--group orders --admin nowhere', '--admin is invalid'],
+    ['--module --json', 'is not of the form name=path'],
+    [
+      '--problem a.json --chart a.svg',
+      "'--problem <file|->' cannot be used with option '--chart <file>'",
+    ],
+    [
+      '--problem a.json --group orders',
+      "'--problem <file|->' cannot be used with option '--group <id>'",
+    ],
+    ['--admin localhost:1', 'without --group'],
+    ['--group --json', 'Expected a group id'],
+    ['--group orders --admin nowhere', "'nowhere' is invalid. Expected host:port"],
   ] as const) {
     it(`rejects "${args}" before measuring`, async () => {
       const error = await rejectionOf(planOf(args));

@@ -41,8 +41,8 @@ describe("the availability benchmark's suites", function () {
 
   it('keep only their shared defaults when they run together', () => {
     for (const [suite, defaults] of Object.entries({
-      'stateless,standbys': { rest: '15', cap: '120', concurrency: '24' },
-      'large-deployments,returns': { rest: '15' },
+      'stateless,standbys': { rest: 15, cap: 120, concurrency: 24 },
+      'large-deployments,returns': { rest: 15 },
       'returns,headline': {},
       'headline,returns': {},
     }))

@@ -7,7 +7,7 @@ import {
 } from '../../../bench/availability/zones/measure.ts';
 import {
   type GroupResult,
-  tableOf,
+  rowsOf,
   violationsOf,
 } from '../../../bench/availability/zones/report.ts';
 
@@ -72,7 +72,7 @@ describe('the benchmark of a lost zone', () => {
       ...[50_000, 11_000, 4_000].map((delayMs) => result('gateway+owner', { delayMs })),
       result('direct+eos'),
     ];
-    expect(tableOf([TASK], results).slice(2)).to.deep.equal([
+    expect(rowsOf([TASK], results).slice(1)).to.deep.equal([
       ['kafka', '80.0', '8.00', '79.0', '1.0', '9.9', '>80.0', '-'],
       ['kafka+short', '10.0', '1.00', '9.0', '1.0', '9.9', '10.0', '-'],
       ['gateway+owner', '12.0', '1.20', '11.0', '1.0', '9.9', '51.0 12.0 5.0', '-'],
