@@ -1,4 +1,4 @@
-// Code that compiled against the released `headgate/client` types. The build fails if it no longer does.
+// Code that must keep compiling against the types of `headgate/client`. The build fails if it does not.
 import type {
   GroupMember,
   MemberOptions,
@@ -9,7 +9,7 @@ import type {
 } from 'headgate/client';
 
 const onAssigned: TaskCallback = (tasks: readonly Task[], member) => {
-  tasks.filter((task) => member.tasks.includes(task));
+  tasks.filter((task) => member.tasks.some(({ id }) => id === task.id));
 };
 
 export const callbacks: Pick<MemberOptions, 'onAssigned' | 'onRevoked' | 'onLost'> = {
@@ -21,7 +21,6 @@ export const callbacks: Pick<MemberOptions, 'onAssigned' | 'onRevoked' | 'onLost
 export const start = (member: GroupMember) =>
   onAssigned([{ id: '0_0', subtopologyId: '0', partition: 0 }], member);
 
-// These options and properties were added in ac4f76cc.
 const onReplica = (tasks: readonly ReplicaTask[]) => {
   tasks.map(({ role, topics }): ['standby' | 'warmup', readonly string[]] => [role, topics]);
 };
@@ -44,5 +43,4 @@ export const stateful: Omit<MemberOptions, 'bootstrap' | 'groupId' | keyof typeo
 
 export const copy = (task: MemberTask): MemberTask => ({ ...task, topics: task.topics });
 
-// @ts-expect-error The property is not enumerable, so this would be undefined.
-export const topicsOfSpread = (task: MemberTask) => ({ ...task }).topics;
+export const topicsOfSpread = (task: MemberTask): readonly string[] => ({ ...task }).topics;

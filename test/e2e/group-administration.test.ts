@@ -275,10 +275,14 @@ describe('group administration on a standalone coordinator', () => {
     const admin = await connectAdmin({ bootstrap: server.bootstrap });
     const group = await admin.describeGroup('d').finally(() => admin.close());
     expect(group).to.deep.include({
-      subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'] }],
       topologyDescription: describing({}),
       topologyDescriptionStatus: 'AVAILABLE',
       authorizedOperations: ['READ', 'DELETE', 'DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS'],
+    });
+    expect(group.topology?.subtopologies).to.have.length(1);
+    expect(group.topology?.subtopologies[0]).to.deep.include({
+      subtopologyId: '0',
+      sourceTopics: ['in'],
     });
     expect(group.topology?.subtopologies[0]?.stateChangelogTopics).to.deep.equal([
       { ...changelog, partitions: 1, configs: { 'cleanup.policy': 'compact' } },

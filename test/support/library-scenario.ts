@@ -55,10 +55,20 @@ export async function runLibraryScenario(bootstrap: string, name: string): Promi
 
     expect(await admin.listTopics()).to.deep.include({ name, partitions: 2, replicationFactor: 1 });
     const group = await admin.describeGroup(name);
-    expect(group).to.deep.include({ state: 'Stable', topologyEpoch: 0, subtopologies });
+    expect([group.state, group.topology?.epoch]).to.deep.equal(['Stable', 0]);
+    expect(
+      group.topology?.subtopologies.map(({ subtopologyId, sourceTopics }) => ({
+        subtopologyId,
+        sourceTopics,
+      })),
+    ).to.deep.equal(subtopologies);
     expect(group.members.find(({ clientId }) => clientId === 'b')).to.deep.include({
       memberId: second.memberId,
-      assignment: { active: second.tasks, standby: [], warmup: [] },
+      assignment: {
+        active: second.tasks.map(({ topics, ...task }) => task),
+        standby: [],
+        warmup: [],
+      },
     });
     const offsets = [entry(0, 2n ** 60n), entry(1, 3n, 'note')];
     expect(await rejectionOf(admin.alterOffsets(name, offsets))).to.include({

@@ -301,11 +301,11 @@ describe('ManagedMember', () => {
     expect(link.timeoutsMs.slice(0, 4)).to.deep.equal([10_000, 3_000, 10_000, 3_000]);
   });
 
-  it('passes tasks whose topics a copy has only if it names them', async () => {
+  it('passes tasks that keep their topics in a copy and in JSON', async () => {
     const [task = expect.fail()] = (await join()).tasks;
-    const plain = { id: '0_0', subtopologyId: '0', partition: 0 };
-    expect({ ...task }).to.deep.equal(plain);
-    expect({ ...task, topics: task.topics }).to.deep.equal({ ...plain, topics: ['in'] });
+    const expected = { id: '0_0', subtopologyId: '0', partition: 0, topics: ['in'] };
+    expect({ ...task }).to.deep.equal(expected);
+    expect(JSON.parse(JSON.stringify(task))).to.deep.equal(expected);
   });
 
   it('reports each status once and closes on an application shutdown', async () => {

@@ -205,7 +205,7 @@ describe('ManagedMember with state, an instance id or patterns', () => {
     it('have all finished before the member leaves', async () => {
       const member = await join({ active: [0], standby: [1] });
       expect(member.replicas).to.deep.equal([
-        { id: '0_1', subtopologyId: '0', partition: 1, role: 'standby' },
+        { id: '0_1', subtopologyId: '0', partition: 1, role: 'standby', topics: ['in'] },
       ]);
       during = () => takes(30_000);
       const closed = member.close();
