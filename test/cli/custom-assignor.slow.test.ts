@@ -134,7 +134,7 @@ describe('a coordinator with a custom assignor', () => {
       reason: '',
     });
     expect(await coordinator.get('/metrics')).to.match(
-      /^assignor_fallback_count{assignor="own",reason="threw"} 2$/m,
+      /^headgate_assignor_fallbacks_total{assignor="own",reason="threw"} 2$/m,
     );
   });
 
@@ -199,7 +199,7 @@ describe('a coordinator with a custom assignor', () => {
       /^streams\.assignor\.name +own +group \(not available; using sticky instead\)$/m,
     );
     expect(await second.get('/metrics')).to.match(
-      /^assignor_fallback_count{assignor="own",reason="missing"} 1$/m,
+      /^headgate_assignor_fallbacks_total{assignor="own",reason="missing"} 1$/m,
     );
     await second.close();
   });
@@ -209,7 +209,7 @@ describe('a coordinator with a custom assignor', () => {
     await select(groupId, 'own');
     const failureCount = async () =>
       Number(
-        /^assignor_fallback_count{assignor="own",reason="threw"} (\d+)$/m.exec(
+        /^headgate_assignor_fallbacks_total{assignor="own",reason="threw"} (\d+)$/m.exec(
           await coordinator.get('/metrics'),
         )?.[1],
       );

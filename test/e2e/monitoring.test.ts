@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { LEGACY_NAMES } from '../../src/observe/legacy-names.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
@@ -102,7 +101,7 @@ describe('monitoring', function () {
   it('serves conventional metrics and health, but no group routes, on metrics.port', async () => {
     const headgate = HeadgateProcess.serveWithDefaults(
       join(folder, 'standalone'),
-      ...['--set', 'metrics.port=0', '--set', 'metrics.legacy.names=false'],
+      ...['--set', 'metrics.port=0'],
     );
     await headgate.ready();
     const { address } = JSON.parse(await headgate.waitForLine(headgate.err, /Serving metrics/));
@@ -205,13 +204,10 @@ describe('monitoring', function () {
       });
     });
 
-    it('exports the legacy names beside names that promtool accepts', () => {
-      expect(metricNames(scraped)).to.include.members(Object.entries(LEGACY_NAMES).flat());
-      expect(parseSamples(scraped)).to.include({
-        headgate_members: 3,
-        streams_group_member_count: 3,
-      });
-      promtool(['check', 'metrics'], `${scraped.match(/^(# \w+ )?headgate_.*/gm)?.join('\n')}\n`);
+    it('exports only metrics that promtool accepts', () => {
+      expect(parseSamples(scraped)).to.include({ headgate_members: 3 });
+      promtool(['check', 'metrics'], scraped);
+      promtool(['check', 'metrics'], scrapedWithKafkaStore);
     });
 
     it('exports every metric and label value that the alerts and the dashboard select', () => {
@@ -234,7 +230,7 @@ describe('monitoring', function () {
     it('exports exactly the metrics that the manual lists', () => {
       const documented = new Set(readDocs('reference/metrics.md').match(/\bheadgate_\w+/g));
       const exported = new Set(metricNames(scraped + scrapedWithKafkaStore));
-      expect([...exported].filter((name) => name.startsWith('headgate_'))).to.have.members([
+      expect([...exported].filter((name) => !/^(nodejs|process)_/.test(name))).to.have.members([
         ...documented,
       ]);
     });

@@ -256,7 +256,10 @@ describe('headgate serve and its clients', () => {
     expect(because).to.include(`Member ${member.memberId} was assigned 0_0, 0_1, 0_2, 0_3`);
     const metrics = await get('/metrics');
     expect(metrics.text).to.match(/\{[^}]*[Ss]table[^}]*\} [1-9]/);
-    for (const name of ['background_queue_time_seconds', 'streams_group_active_task_spread']) {
+    for (const name of [
+      'headgate_assignor_queue_duration_seconds',
+      'headgate_active_task_spread',
+    ]) {
       expect(metrics.text).to.match(new RegExp(`^${name}_count [1-9]`, 'm'));
     }
     const state = JSON.parse((await get('/groups/seen/state')).text);

@@ -41,7 +41,7 @@ await assert.rejects(member.commit([{ topic: 'in', partition: 0, offset: 1 }]), 
 assert.deepEqual(processState(), stateBefore);
 
 const metrics = await (await fetch(`http://${first.adminAddress}/metrics`)).text();
-assert.match(metrics, /build_info/);
+assert.match(metrics, /headgate_build_info/);
 assert.doesNotMatch(metrics, /nodejs_/);
 
 await member.close();

@@ -43,9 +43,9 @@ describe('createMetrics()', () => {
     for (const fault of ['timeout', 'resting', 'timeout'] as const) {
       metrics.runtime.fallbackUsed({ ...fallback, fault });
     }
-    expect(await linesOf(metrics.text(), 'assignor_fallback_count')).to.deep.equal([
-      'assignor_fallback_count{assignor="mine",reason="timeout"} 2',
-      'assignor_fallback_count{assignor="mine",reason="resting"} 1',
+    expect(await linesOf(metrics.text(), 'headgate_assignor_fallbacks_total')).to.deep.equal([
+      'headgate_assignor_fallbacks_total{assignor="mine",reason="timeout"} 2',
+      'headgate_assignor_fallbacks_total{assignor="mine",reason="resting"} 1',
     ]);
   });
 
@@ -54,15 +54,15 @@ describe('createMetrics()', () => {
     for (const fault of ['ended', 'memory', 'ended'] as const) {
       metrics.moduleExitedIdle('mine', fault);
     }
-    expect(await linesOf(metrics.text(), 'assignor_idle_end_count')).to.deep.equal([
-      'assignor_idle_end_count{assignor="mine",reason="ended"} 2',
-      'assignor_idle_end_count{assignor="mine",reason="memory"} 1',
+    expect(await linesOf(metrics.text(), 'headgate_assignor_idle_exits_total')).to.deep.equal([
+      'headgate_assignor_idle_exits_total{assignor="mine",reason="ended"} 2',
+      'headgate_assignor_idle_exits_total{assignor="mine",reason="memory"} 1',
     ]);
   });
 
   it('reports the build version', async () => {
-    const lines = await linesOf(createMetrics().text(), 'build_info');
-    expect(lines).to.deep.equal([`build_info{version="${VERSION}"} 1`]);
+    const lines = await linesOf(createMetrics().text(), 'headgate_build_info');
+    expect(lines).to.deep.equal([`headgate_build_info{version="${VERSION}"} 1`]);
   });
 
   it('reports every group state, including those with no groups', async () => {
@@ -71,69 +71,69 @@ describe('createMetrics()', () => {
       shard({ groups: 3, members: 7, groupsByState: { ...noGroups, Stable: 2, Empty: 1 } }),
       shard({ groups: 1, simpleGroups: 2, members: 1, groupsByState: { ...noGroups, Stable: 1 } }),
     ]);
-    expect(await linesOf(metrics.text(), 'streams_group_count')).to.deep.equal([
-      'streams_group_count{state="Empty"} 1',
-      'streams_group_count{state="NotReady"} 0',
-      'streams_group_count{state="Assigning"} 0',
-      'streams_group_count{state="Reconciling"} 0',
-      'streams_group_count{state="Stable"} 3',
-      'streams_group_count{state="Dead"} 0',
+    expect(await linesOf(metrics.text(), 'headgate_streams_groups')).to.deep.equal([
+      'headgate_streams_groups{state="Empty"} 1',
+      'headgate_streams_groups{state="NotReady"} 0',
+      'headgate_streams_groups{state="Assigning"} 0',
+      'headgate_streams_groups{state="Reconciling"} 0',
+      'headgate_streams_groups{state="Stable"} 3',
+      'headgate_streams_groups{state="Dead"} 0',
     ]);
-    expect(await linesOf(metrics.text(), 'group_count')).to.deep.equal([
-      'group_count{protocol="classic"} 2',
-      'group_count{protocol="consumer"} 0',
-      'group_count{protocol="share"} 0',
-      'group_count{protocol="streams"} 4',
+    expect(await linesOf(metrics.text(), 'headgate_groups')).to.deep.equal([
+      'headgate_groups{protocol="classic"} 2',
+      'headgate_groups{protocol="consumer"} 0',
+      'headgate_groups{protocol="share"} 0',
+      'headgate_groups{protocol="streams"} 4',
     ]);
-    expect(await linesOf(metrics.text(), 'streams_group_member_count')).to.deep.equal([
-      'streams_group_member_count 8',
-    ]);
+    expect(await linesOf(metrics.text(), 'headgate_members')).to.deep.equal(['headgate_members 8']);
   });
 
   it('shows shards by state', async () => {
     const metrics = createMetrics();
     metrics.watchShards(() => [shard({}), shard({ state: 'loading', queued: 4 })]);
-    expect(await linesOf(metrics.text(), 'num_partitions')).to.deep.equal([
-      'num_partitions{state="initial"} 0',
-      'num_partitions{state="loading"} 1',
-      'num_partitions{state="active"} 1',
-      'num_partitions{state="failed"} 0',
-      'num_partitions{state="unloaded"} 0',
-      'num_partitions{state="closed"} 0',
+    expect(await linesOf(metrics.text(), 'headgate_shards')).to.deep.equal([
+      'headgate_shards{state="initial"} 0',
+      'headgate_shards{state="loading"} 1',
+      'headgate_shards{state="active"} 1',
+      'headgate_shards{state="failed"} 0',
+      'headgate_shards{state="unloaded"} 0',
+      'headgate_shards{state="closed"} 0',
     ]);
-    expect(await linesOf(metrics.text(), 'event_queue_size')).to.deep.equal(['event_queue_size 4']);
+    expect(await linesOf(metrics.text(), 'headgate_queued_events')).to.deep.equal([
+      'headgate_queued_events 4',
+    ]);
   });
 
   it('starts counters at 0 and does not change them on a scrape', async () => {
     const metrics = createMetrics();
-    expect(await linesOf(metrics.text(), 'streams_group_rebalance_count')).to.deep.equal([
-      'streams_group_rebalance_count 0',
+    expect(await linesOf(metrics.text(), 'headgate_rebalances_total')).to.deep.equal([
+      'headgate_rebalances_total 0',
     ]);
     metrics.runtime.rebalanced();
     metrics.runtime.offsetsCommitted(3);
     metrics.runtime.offsetsCommitted(2);
     await metrics.text();
-    expect(await linesOf(metrics.text(), 'offset_commit_count')).to.deep.equal([
-      'offset_commit_count 5',
+    expect(await linesOf(metrics.text(), 'headgate_offset_commits_total')).to.deep.equal([
+      'headgate_offset_commits_total 5',
     ]);
-    expect(await linesOf(metrics.text(), 'streams_group_rebalance_count')).to.deep.equal([
-      'streams_group_rebalance_count 1',
+    expect(await linesOf(metrics.text(), 'headgate_rebalances_total')).to.deep.equal([
+      'headgate_rebalances_total 1',
     ]);
   });
 
   it('reports durations in cumulative buckets', async () => {
     const metrics = createMetrics();
     for (const ms of [0.01, 1, 1.5, 100_000]) metrics.runtime.committed(ms);
-    const lines = await linesOf(metrics.text(), 'event_purgatory_time_seconds');
+    const lines = await linesOf(metrics.text(), 'headgate_commit_duration_seconds');
     expect(lines).to.include.members([
-      'event_purgatory_time_seconds_bucket{le="0.00005"} 1',
-      'event_purgatory_time_seconds_bucket{le="0.001"} 2',
-      'event_purgatory_time_seconds_bucket{le="0.0025"} 3',
-      'event_purgatory_time_seconds_bucket{le="60"} 3',
-      'event_purgatory_time_seconds_bucket{le="+Inf"} 4',
-      'event_purgatory_time_seconds_count 4',
+      'headgate_commit_duration_seconds_bucket{le="0.00005"} 1',
+      'headgate_commit_duration_seconds_bucket{le="0.001"} 2',
+      'headgate_commit_duration_seconds_bucket{le="0.0025"} 3',
+      'headgate_commit_duration_seconds_bucket{le="60"} 3',
+      'headgate_commit_duration_seconds_bucket{le="+Inf"} 4',
+      'headgate_commit_duration_seconds_count 4',
     ]);
-    const sum = lines.find((line) => line.startsWith('event_purgatory_time_seconds_sum'));
+    const sum = lines.find((line) => line.startsWith('headgate_commit_duration_seconds_sum'));
     expect(Number(sum?.split(' ')[1])).to.be.closeTo(100.002_51, 1e-9);
   });
 
@@ -142,15 +142,15 @@ describe('createMetrics()', () => {
     metrics.runtime.assignmentRun('assigned', 12, 2);
     metrics.runtime.assignmentRun('failed', 30);
     const sums = async (name: string) => linesOf(metrics.text(), `${name}_seconds_(sum|count)`);
-    expect(await sums('background_processing_time')).to.deep.equal([
-      'background_processing_time_seconds_sum{outcome="assigned"} 0.002',
-      'background_processing_time_seconds_count{outcome="assigned"} 1',
-      'background_processing_time_seconds_sum{outcome="failed"} 0.03',
-      'background_processing_time_seconds_count{outcome="failed"} 1',
+    expect(await sums('headgate_assignor_run_duration')).to.deep.equal([
+      'headgate_assignor_run_duration_seconds_sum{outcome="assigned"} 0.002',
+      'headgate_assignor_run_duration_seconds_count{outcome="assigned"} 1',
+      'headgate_assignor_run_duration_seconds_sum{outcome="failed"} 0.03',
+      'headgate_assignor_run_duration_seconds_count{outcome="failed"} 1',
     ]);
-    expect(await sums('background_queue_time')).to.deep.equal([
-      'background_queue_time_seconds_sum 0.01',
-      'background_queue_time_seconds_count 1',
+    expect(await sums('headgate_assignor_queue_duration')).to.deep.equal([
+      'headgate_assignor_queue_duration_seconds_sum 0.01',
+      'headgate_assignor_queue_duration_seconds_count 1',
     ]);
   });
 
@@ -172,33 +172,33 @@ describe('createMetrics()', () => {
       activeSpread: 2,
     });
     metrics.runtime.targetInstalled({ ...quality, moved: 1, leastMoved: 2, activeSpread: 3 });
-    const lines = await linesOf(metrics.text(), 'streams_group(_\\w+)*_task');
+    const lines = await linesOf(metrics.text(), 'headgate_(planned|\\w+_task_spread)');
     expect(lines.filter((line) => !/le="(0|1|\d\d+)"/.test(line))).to.deep.equal([
-      'streams_group_task_move_count 6',
-      'streams_group_excess_task_move_count 1',
-      'streams_group_stateful_task_move_count 2',
-      'streams_group_task_copy_count 3',
-      'streams_group_active_task_spread_bucket{le="2"} 1',
-      'streams_group_active_task_spread_bucket{le="5"} 2',
-      'streams_group_active_task_spread_bucket{le="+Inf"} 2',
-      'streams_group_active_task_spread_sum 5',
-      'streams_group_active_task_spread_count 2',
-      'streams_group_stateful_task_spread_bucket{le="2"} 1',
-      'streams_group_stateful_task_spread_bucket{le="5"} 1',
-      'streams_group_stateful_task_spread_bucket{le="+Inf"} 1',
-      'streams_group_stateful_task_spread_sum 1',
-      'streams_group_stateful_task_spread_count 1',
+      'headgate_planned_task_moves_total 6',
+      'headgate_planned_excess_task_moves_total 1',
+      'headgate_planned_stateful_task_moves_total 2',
+      'headgate_planned_new_replicas_total 3',
+      'headgate_active_task_spread_bucket{le="2"} 1',
+      'headgate_active_task_spread_bucket{le="5"} 2',
+      'headgate_active_task_spread_bucket{le="+Inf"} 2',
+      'headgate_active_task_spread_sum 5',
+      'headgate_active_task_spread_count 2',
+      'headgate_stateful_task_spread_bucket{le="2"} 1',
+      'headgate_stateful_task_spread_bucket{le="5"} 1',
+      'headgate_stateful_task_spread_bucket{le="+Inf"} 1',
+      'headgate_stateful_task_spread_sum 1',
+      'headgate_stateful_task_spread_count 1',
     ]);
   });
 
   it('labels requests by API and puts unknown API keys in one series', async () => {
     const metrics = createMetrics();
     for (const key of [88, 88, 3, 999, -5]) metrics.server.requestCompleted(key, 1);
-    const lines = await linesOf(metrics.text(), 'request_time_seconds_count');
+    const lines = await linesOf(metrics.text(), 'headgate_request_duration_seconds_count');
     expect(lines).to.deep.equal([
-      'request_time_seconds_count{api="StreamsGroupHeartbeat"} 2',
-      'request_time_seconds_count{api="Metadata"} 1',
-      'request_time_seconds_count{api="other"} 2',
+      'headgate_request_duration_seconds_count{api="StreamsGroupHeartbeat"} 2',
+      'headgate_request_duration_seconds_count{api="Metadata"} 1',
+      'headgate_request_duration_seconds_count{api="other"} 2',
     ]);
   });
 
@@ -208,10 +208,10 @@ describe('createMetrics()', () => {
     metrics.server.connectionOpened();
     metrics.server.connectionClosed();
     metrics.server.connectionRefused();
-    expect(await linesOf(metrics.text(), 'connection')).to.deep.equal([
-      'connection_count 1',
-      'connection_creation_count 2',
-      'connection_refused_count 1',
+    expect(await linesOf(metrics.text(), 'headgate_connections')).to.deep.equal([
+      'headgate_connections 1',
+      'headgate_connections_opened_total 2',
+      'headgate_connections_rejected_total 1',
     ]);
   });
 
@@ -219,17 +219,17 @@ describe('createMetrics()', () => {
     const metrics = createMetrics();
     for (const code of [25, 25, 113]) metrics.server.recordError('OffsetCommit', code);
     for (const code of [25, 9_999, -1]) metrics.server.recordError('StreamsGroupHeartbeat', code);
-    expect(await linesOf(metrics.text(), 'request_error_count')).to.deep.equal([
-      'request_error_count{api="OffsetCommit",error="UNKNOWN_MEMBER_ID"} 2',
-      'request_error_count{api="OffsetCommit",error="STALE_MEMBER_EPOCH"} 1',
-      'request_error_count{api="StreamsGroupHeartbeat",error="UNKNOWN_MEMBER_ID"} 1',
-      'request_error_count{api="StreamsGroupHeartbeat",error="UNKNOWN_SERVER_ERROR"} 2',
+    expect(await linesOf(metrics.text(), 'headgate_request_errors_total')).to.deep.equal([
+      'headgate_request_errors_total{api="OffsetCommit",error="UNKNOWN_MEMBER_ID"} 2',
+      'headgate_request_errors_total{api="OffsetCommit",error="STALE_MEMBER_EPOCH"} 1',
+      'headgate_request_errors_total{api="StreamsGroupHeartbeat",error="UNKNOWN_MEMBER_ID"} 1',
+      'headgate_request_errors_total{api="StreamsGroupHeartbeat",error="UNKNOWN_SERVER_ERROR"} 2',
     ]);
   });
 
   it('reports every placeholder state in gateway mode only', async () => {
     const metrics = createMetrics();
-    expect(await linesOf(metrics.text(), 'placeholder_count')).to.deep.equal([]);
+    expect(await linesOf(metrics.text(), 'headgate_placeholders')).to.deep.equal([]);
     metrics.watchPlaceholders(
       () =>
         new Map([
@@ -237,12 +237,12 @@ describe('createMetrics()', () => {
           ['conflict', 1],
         ] as const),
     );
-    expect(await linesOf(metrics.text(), 'placeholder_count')).to.deep.equal([
-      'placeholder_count{state="joined"} 3',
-      'placeholder_count{state="conflict"} 1',
-      'placeholder_count{state="forbidden"} 0',
-      'placeholder_count{state="unavailable"} 0',
-      'placeholder_count{state="fenced"} 0',
+    expect(await linesOf(metrics.text(), 'headgate_placeholders')).to.deep.equal([
+      'headgate_placeholders{state="joined"} 3',
+      'headgate_placeholders{state="conflict"} 1',
+      'headgate_placeholders{state="forbidden"} 0',
+      'headgate_placeholders{state="unavailable"} 0',
+      'headgate_placeholders{state="fenced"} 0',
     ]);
   });
 });

@@ -274,13 +274,13 @@ describe('groups of other types', () => {
           expect(await countGroupsByState(connection, 'streams')).to.deep.equal(expected);
           expect(await countGroupsByState(connection, 'classic')).to.deep.equal(classic);
           const none = Object.fromEntries(ALL_STATES.map((state) => [state, 0]));
-          expect(await readMetric(coordinator, 'streams_group_count')).to.deep.equal({
+          expect(await readMetric(coordinator, 'headgate_streams_groups')).to.deep.equal({
             ...none,
             ...expected,
           });
           // A gateway does not count classic groups, which belong to the upstream cluster.
           const localClassic = mode === 'standalone' ? (classic['Empty'] ?? 0) : 0;
-          expect(await readMetric(coordinator, 'group_count')).to.deep.equal({
+          expect(await readMetric(coordinator, 'headgate_groups')).to.deep.equal({
             ...Object.fromEntries(TYPES.map((type) => [type, 0])),
             streams,
             classic: localClassic,
@@ -335,7 +335,7 @@ describe('groups of other types', () => {
   }
 });
 
-describe('request_error_count', () => {
+describe('headgate_request_errors_total', () => {
   afterEach(closeCoordinators);
 
   it('counts each error once, by API and error code, and does not count successes', () =>
@@ -346,7 +346,7 @@ describe('request_error_count', () => {
       const options = { groupId: 'g', memberId: 'A', topics: ['in'] };
       const member = new ScriptedMember(connection, options);
       expect((await member.join()).errorCode).to.equal(0);
-      expect(await readMetric(coordinator, 'request_error_count')).to.deep.equal({});
+      expect(await readMetric(coordinator, 'headgate_request_errors_total')).to.deep.equal({});
 
       const { memberEpoch } = member;
       const unknownMember = { groupId: 'g', memberId: 'B', memberEpoch: 5 };
@@ -368,7 +368,7 @@ describe('request_error_count', () => {
       });
       await connection.request('StreamsGroupDescribe', { groupIds: ['none'] });
       await classicJoin(connection, 'g');
-      expect(await readMetric(coordinator, 'request_error_count')).to.deep.equal({
+      expect(await readMetric(coordinator, 'headgate_request_errors_total')).to.deep.equal({
         'StreamsGroupHeartbeat UNKNOWN_MEMBER_ID': 1,
         'OffsetCommit UNKNOWN_MEMBER_ID': 1,
         'OffsetCommit STALE_MEMBER_EPOCH': 1,

@@ -377,7 +377,7 @@ extendedSuite('the Helm chart', function () {
   it('passes large numbers, false, zero, lists and dollar signs on unchanged', async () => {
     const settings = {
       'journal.max.bytes': 10_000_000_000,
-      'metrics.legacy.names': false,
+      'drain.enable': false,
       'metrics.groups.max': 0,
       'assignor.threads': 2,
     };
