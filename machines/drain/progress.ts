@@ -72,7 +72,7 @@ export function* computeDrainProgress(
     if (!draining.has(processId)) return { ...idle, state: 'suspended' };
     const awaitsAssignment = group.assignmentEpoch < group.groupEpoch;
     let tasks = waits.of(members, activeOnly ? ['active'] : ROLES);
-    if (tasks.length === 0 && !awaitsAssignment && behaviour.placement.protectsHandovers)
+    if (tasks.length === 0 && !awaitsAssignment && behaviour.usesPlacementRules)
       tasks = waits.ofDoubtfulOwners();
     const state = awaitsAssignment || tasks.length > 0 ? 'draining' : 'safe';
     if (state === 'draining' && !canFinish) return { ...idle, state: 'suspended' };

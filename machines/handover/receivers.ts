@@ -31,7 +31,7 @@ export function recordHeartbeat(
   intervalMs: number,
 ): void {
   const { group, transient, context } = builder;
-  if (!context.behaviour.placement.protectsHandovers) return;
+  if (!context.behaviour.usesPlacementRules) return;
   const { assignmentEpoch: epoch } = group;
   // A member that joins during a run gets an empty target when that run ends.
   const isNewcomer =

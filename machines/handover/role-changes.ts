@@ -47,7 +47,7 @@ export function trackRoleChange(
   const state = builder.transientOf(memberId);
   const { roleChange, tasksChangedAtMs } = state;
   const { behaviour, nowMs } = builder.context;
-  if (!isJavaClient(state) || !behaviour.placement.protectsHandovers) return;
+  if (!isJavaClient(state) || !behaviour.usesPlacementRules) return;
   if (roleChange === 'sent' && sameTasksByRole(owned, assigned))
     builder.updateMemberTransient(memberId, { roleChange: 'applied', tasksChangedAtMs: nowMs });
   else if (tasksChangedAtMs === undefined && changesRole(owned, assigned))

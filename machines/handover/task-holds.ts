@@ -76,7 +76,7 @@ export function taskHolds(view: HandoverView, member: Member, facts: HeartbeatFa
 /** A classic member changes its tasks in a rebalance, and one that is joining must leave epoch 0. */
 export function protectsHandovers({ context }: HandoverView, member: Member): boolean {
   const runsTasks = member.classic === undefined && member.memberEpoch !== JOIN_EPOCH;
-  return runsTasks && context.behaviour.placement.protectsHandovers;
+  return runsTasks && context.behaviour.usesPlacementRules;
 }
 
 export function canRunUnownedTask({ holders }: Group, member: Member, slice: TasksByRole): boolean {

@@ -113,11 +113,9 @@ export function concludeHeartbeat(
     delay,
   );
 
-  const { tracksLag, protectsHandovers, keepsStandbys } = context.behaviour.placement;
   // A static member that returns opens its tasks again, perhaps on an empty disk.
   const opensTasks = tasksChanged || heartbeat.joined;
-  if (opensTasks && (tracksLag || protectsHandovers || keepsStandbys))
-    recordTaskChange(builder, before, after);
+  if (opensTasks && context.behaviour.usesPlacementRules) recordTaskChange(builder, before, after);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
   recordResponse(builder, memberId, { acknowledged, onShortInterval });
   recordHeartbeat(builder, after, intervalMs);
@@ -163,11 +161,10 @@ function chooseInterval(
     intervalUntilRemovalMs(builder, member, transient.connectionLoss?.suspect),
     intervalUntilRemovalMs(builder, member, transient.silenceWatch?.findings.removal),
   );
-  const { protectsHandovers } = context.behaviour.placement;
   const expectsTasks =
     expectsTasksSoon(builder, memberId) ||
     client.direct?.asksForDrain === true ||
-    (protectsHandovers && delay === 'interval') ||
+    (context.behaviour.usesPlacementRules && delay === 'interval') ||
     // The member keeps its tasks until their receivers have heard of the epoch.
     (member.state === 'stable' && member.memberEpoch < builder.group.assignmentEpoch);
   const isHandingOver = isInHandover(member, statuses, delay, expectsTasks);

@@ -16,7 +16,7 @@ export function isReportLost(
     builder.transientOf(memberId).heartbeatVersion === undefined &&
     apiVersion >= 1 &&
     (taskOffsets === null || taskEndOffsets === null) &&
-    builder.context.behaviour.placement.tracksLag &&
+    builder.context.behaviour.usesPlacementRules &&
     subtopologies.some(({ stateChangelogTopics }) => stateChangelogTopics.length > 0)
   );
 }

@@ -23,7 +23,7 @@ export type Behaviour = {
   readonly delaysMembersWithTasks: boolean;
   /** Hold the heartbeats of members with tasks during an assignor run, so that they hear its result. */
   readonly holdsHeartbeatsDuringRun: boolean;
-  /** Remove a member early once its thread has joined again. Setting: `restart.removes.member`. */
+  /** Remove a member early once its thread has joined again. */
   readonly restartRemovesMember: boolean;
   /** Abort a crashed member's open transaction. Setting: `gateway.abort.transactions.enable`. */
   readonly abortsTransactions: boolean;
@@ -102,63 +102,41 @@ export type Behaviour = {
   readonly listAllConfigs: boolean;
   /** Use warm-up tasks to restore state on the new owner before a stateful task moves. */
   readonly warmups: boolean;
-  /** The rules that shorten pauses. They apply only together with `warmups`. */
-  readonly placement: PlacementRules;
+  /**
+   * Apply the rules that shorten pauses, together with `warmups` (see `machines/warmup/refine.ts`):
+   * - Keep the lag of every copy up to date.
+   * - Hand a running task over only when its new owner can continue at once.
+   * - Give a task that is not processing to its most advanced copy, including state on disk.
+   * - Keep a replica until its replacement has caught up.
+   */
+  readonly usesPlacementRules: boolean;
   /** Let an operator move all tasks off a process before it stops. Setting: `drain.enable`. */
   readonly drains: boolean;
   /** The allowed directions of online migration. Setting: `group.streams.migration.policy`. */
   readonly migrationPolicy: MigrationPolicy;
 };
 
-/** `machines/warmup/refine.ts` describes these rules. */
-export type PlacementRules = {
-  /** Keep the lag of every copy up to date. Setting: `placement.track.lag`. */
-  readonly tracksLag: boolean;
-  /**
-   * Hand a running task over only when its new owner can continue at once, which takes holds and
-   * detours. They need current lags, so this follows `tracksLag`.
-   */
-  readonly protectsHandovers: boolean;
-  /**
-   * Give a task that is not processing to its most advanced copy, and reuse current state on disk.
-   * Setting: `placement.prefer.best.copy`.
-   */
-  readonly prefersBestCopy: boolean;
-  /** Keep a replica until its replacement has caught up. Setting: `placement.keep.standbys`. */
-  readonly keepsStandbys: boolean;
-};
-
-export const NO_PLACEMENT_RULES: PlacementRules = {
-  tracksLag: false,
-  protectsHandovers: false,
-  prefersBestCopy: false,
-  keepsStandbys: false,
-};
-
 /** Overrides of individual flags. An undefined value keeps the profile's default. */
 export type BehaviourSwitches = {
   readonly fenceRemovesMember?: boolean | undefined;
-  readonly restartRemovesMember?: boolean | undefined;
   readonly abortsTransactions?: boolean | undefined;
   readonly acceptStaleTopologyJoin?: boolean | undefined;
   readonly emptyGroupAdoptsTopology?: boolean | undefined;
   readonly resolveSourceTopicRegex?: boolean | undefined;
   readonly drains?: boolean | undefined;
   readonly migrationPolicy?: MigrationPolicy | undefined;
-  readonly placement?: Omit<PlacementRules, 'protectsHandovers'> | undefined;
 };
 
 /** Resolves a profile and its overrides to behaviour flags. */
 export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches = {}): Behaviour {
   const kip = profile === 'kip';
-  const { placement = { tracksLag: true, prefersBestCopy: true, keepsStandbys: true } } = switches;
   return {
     profile,
     fenceRemovesMember: switches.fenceRemovesMember ?? kip,
     toleratesLateRequests: kip,
     delaysMembersWithTasks: !kip,
     holdsHeartbeatsDuringRun: kip,
-    restartRemovesMember: switches.restartRemovesMember ?? kip,
+    restartRemovesMember: kip,
     abortsTransactions: switches.abortsTransactions ?? kip,
     acceptStaleTopologyJoin: switches.acceptStaleTopologyJoin ?? !kip,
     assignToStaleMembers: !kip,
@@ -186,7 +164,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     nameAllMissingTopics: kip,
     listAllConfigs: kip,
     warmups: kip,
-    placement: kip ? { ...placement, protectsHandovers: placement.tracksLag } : NO_PLACEMENT_RULES,
+    usesPlacementRules: kip,
     drains: switches.drains ?? kip,
     migrationPolicy: switches.migrationPolicy ?? (kip ? 'bidirectional' : 'disabled'),
   };

@@ -5,7 +5,6 @@
 
 import type { OpenTransaction } from './changelog-sizes.ts';
 import type { MovementIndex, RefinerMember } from './movement-index.ts';
-import type { PlacementRules } from './profile.ts';
 import type { TaskList, TasksByRole } from './tasks.ts';
 
 /** How a staged task is being warmed up, or why it is not. The admin API exposes these values. */
@@ -247,7 +246,7 @@ export type RefinerLimits = {
   readonly reportIntervalMs: number;
   /** The group's heartbeat interval, but at least the default one. */
   readonly flooredIntervalMs: number;
-  readonly rules: PlacementRules;
+  readonly usesPlacementRules: boolean;
   /** The keys of the tasks whose restoration must not be interrupted for a better copy. */
   readonly pinnedTasks?: ReadonlySet<string>;
   /** Whether a process gets no replica of a task of which it has no copy. */

@@ -2,7 +2,6 @@
 
 import type { Group } from '../model/group.ts';
 import type { Member } from '../model/member.ts';
-import type { PlacementRules } from '../model/profile.ts';
 import { forEachTask, hasTask, subtractTasks, taskKey, unionTasks } from '../model/task-list.ts';
 import { NO_TASKS_BY_ROLE, type TaskList } from '../model/tasks.ts';
 import type { ConfiguredTopology } from '../model/topology.ts';
@@ -33,7 +32,7 @@ export function findAffectedMembers(
   group: Group,
   { subtopologies }: ConfiguredTopology,
   reported: Reported,
-  rules: PlacementRules,
+  usesPlacementRules: boolean,
 ): AffectedMembers {
   const { offTarget, targetTaskCount, holders } = group;
   // If no member holds a task, as in a new group, every task goes directly to its target owner.
@@ -42,7 +41,7 @@ export function findAffectedMembers(
   const allMembers = () => ({ members: filterMembers(group, () => true), isSubset: false });
   if (targetTaskCount !== taskCount || 2 * offTarget.size > group.members.size) return allMembers();
   if (offTarget.size === 0 && reported.restoringMembers.size === 0) return NO_MEMBERS;
-  const processes = findAffectedProcesses(group, reported, rules);
+  const processes = findAffectedProcesses(group, reported, usesPlacementRules);
   if (processes === undefined) return allMembers();
   if (processes.size === 0) return NO_MEMBERS;
   const members = filterMembers(group, ({ processId }) => processes.has(processId));
@@ -64,7 +63,7 @@ function filterMembers(group: Group, predicate: (member: Member) => boolean): re
 function findAffectedProcesses(
   group: Group,
   reported: Reported,
-  rules: PlacementRules,
+  usesPlacementRules: boolean,
 ): ReadonlySet<string> | undefined {
   const { members, targets, holders, offTarget } = group;
   const processes = new Set<string>();
@@ -76,17 +75,17 @@ function findAffectedProcesses(
     processes.add(member.processId);
     const { active, standby, warmup } = member.assigned;
     const incoming = subtractTasks(target.active, active);
-    if (rules.protectsHandovers && comesFromSibling(group, member, incoming)) return undefined;
+    if (usesPlacementRules && comesFromSibling(group, member, incoming)) return undefined;
     addKeys(arriving, incoming);
     addKeys(leaving, subtractTasks(active, target.active));
-    if (rules.keepsStandbys)
+    if (usesPlacementRules)
       addKeys(moving, subtractTasks(unionTasks(standby, warmup), target.standby));
   }
   for (const task of leaving) if (!arriving.has(task)) return undefined;
   const stalled = findRestoringTasks(group, reported);
   for (const task of arriving) {
     moving.add(task);
-    if (rules.prefersBestCopy && !leaving.has(task)) stalled.add(task);
+    if (usesPlacementRules && !leaving.has(task)) stalled.add(task);
   }
   for (const task of stalled) moving.add(task);
   if (moving.size === 0) return new Set();
@@ -100,7 +99,7 @@ function findAffectedProcesses(
   holders.warmup.forEach((_, replicas) => {
     for (const processId of replicas.keys()) processes.add(processId);
   });
-  const sought = rules.keepsStandbys ? moving : stalled;
+  const sought = usesPlacementRules ? moving : stalled;
   if (sought.size > 0) addReporters(processes, sought, group, reported);
   return processes;
 }

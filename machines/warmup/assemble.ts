@@ -11,7 +11,6 @@ import {
   STANDBY,
   type TaskRows,
 } from '../model/movement-index.ts';
-import type { PlacementRules } from '../model/profile.ts';
 import type { KeptStandby, MovementPlan, RefinerState } from '../model/refinement.ts';
 import {
   appendTask,
@@ -45,7 +44,7 @@ export function buildState(
     detours,
   }: Pick<RefinerState, 'index' | 'plans' | 'allocated' | 'runners' | 'detours'>,
   keptStandbys: readonly KeptStandby[],
-  { keepsStandbys }: PlacementRules,
+  usesPlacementRules: boolean,
 ): RefinerState {
   const interimTasks: TasksByMember = new Map();
   const warmingStandbys: TasksByMember = new Map();
@@ -60,7 +59,7 @@ export function buildState(
     }
     if (standbyHost === NONE || allocated.has(movement)) return;
     append(warmingStandbys, standbyHost, taskOf(index, movement));
-    if (!keepsStandbys) postponesStandby[movement] = 1;
+    if (!usesPlacementRules) postponesStandby[movement] = 1;
   });
   const kept: TasksByMember = new Map();
   for (const standby of keptStandbys) {

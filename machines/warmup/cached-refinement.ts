@@ -7,7 +7,6 @@ import type { Group } from '../model/group.ts';
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { NONE, type RefinerMember } from '../model/movement-index.ts';
-import { NO_PLACEMENT_RULES } from '../model/profile.ts';
 import { type Refinement, type RefinerLimits, UNREFINED } from '../model/refinement.ts';
 import { drainWarmupsMaxOf, type GroupSettings } from '../model/settings.ts';
 import { transactionalIdOf } from '../model/stream-thread.ts';
@@ -132,7 +131,7 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
     // Members send offsets in the first heartbeat after the task offset interval has elapsed.
     reportIntervalMs: settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs,
     flooredIntervalMs: flooredIntervalMs(settings),
-    rules: context.behaviour.placement,
+    usesPlacementRules: context.behaviour.usesPlacementRules,
     pinnedTasks: pinnedTasks(builder),
     defersReplicas: deferralRemainingMs(builder, context) > 0,
   };
@@ -197,14 +196,19 @@ function refineGroup(
   if (limits.warmupsMax === 0 || configured === undefined || configured.problem !== undefined) {
     return NOTHING_MOVES;
   }
-  const { members, isSubset } = findAffectedMembers(group, configured, transient, limits.rules);
+  const { members, isSubset } = findAffectedMembers(
+    group,
+    configured,
+    transient,
+    limits.usesPlacementRules,
+  );
   if (members.length === 0) return NOTHING_MOVES;
   const { waits, standbyWaits, trails } = cachedRefinement?.refinement ?? UNREFINED;
   // Each change costs a classic member a rebalance, and it reports offsets only when it rejoins.
   const isMixed = members.some(({ classic }) => classic !== undefined);
   return refine({
     ...limits,
-    rules: isMixed ? NO_PLACEMENT_RULES : limits.rules,
+    usesPlacementRules: limits.usesPlacementRules && !isMixed,
     subtopologies: configured.subtopologies,
     members: members.map((member) => toRefinerMember(builder, member, draining)),
     isSubset,
@@ -229,10 +233,7 @@ function toRefinerMember(
   // A static member that has left for now cannot run a task, whatever state it has.
   const isAway = memberEpoch === STATIC_LEAVE_EPOCH;
   const isStale = member.topologyEpoch < (group.topology?.epoch ?? 0);
-  const { taskOffsetIntervalMs } = context.settings;
-  const reportDelayMs =
-    INTERVALS.report * flooredIntervalMs(context.settings) +
-    (context.behaviour.placement.tracksLag ? 0 : taskOffsetIntervalMs);
+  const reportDelayMs = INTERVALS.report * flooredIntervalMs(context.settings);
   return {
     memberId,
     processId,

@@ -15,7 +15,6 @@ import {
   type TaskRows,
   WARMUP,
 } from '../model/movement-index.ts';
-import type { PlacementRules } from '../model/profile.ts';
 import { type Subtopologies, TaskIndex } from '../model/task-index.ts';
 import { forEachTaskIn } from '../model/task-list.ts';
 import { NO_TASKS, type TasksByRole } from '../model/tasks.ts';
@@ -28,10 +27,10 @@ export function findMovements(input: {
   readonly subtopologies: Subtopologies;
   readonly members: readonly RefinerMember[];
   readonly isSubset: boolean;
-  readonly rules: PlacementRules;
+  readonly usesPlacementRules: boolean;
   readonly previousIndex?: MovementIndex | undefined;
 }): MovementIndex {
-  const { members, isSubset, subtopologies, rules } = input;
+  const { members, isSubset, subtopologies, usesPlacementRules } = input;
   const previous =
     input.previousIndex?.taskIndex.subtopologies === subtopologies
       ? input.previousIndex
@@ -54,7 +53,7 @@ export function findMovements(input: {
     assignedRows,
     targetRows,
     isSubset,
-    rules,
+    usesPlacementRules,
   });
   const replicas = new MemberListsBuilder(members, movementByTask, targetOwners.length);
   const standbyCount = replicas.add(assignedRows, STANDBY);
@@ -178,14 +177,16 @@ type Rows = Pick<MovementIndex, 'assignedRows' | 'targetRows'>;
 function selectMovements(
   taskIndex: TaskIndex,
   members: readonly RefinerMember[],
-  input: Rows & { readonly isSubset: boolean; readonly rules: PlacementRules },
+  input: Rows & { readonly isSubset: boolean; readonly usesPlacementRules: boolean },
 ): Pick<MovementIndex, 'movementByTask' | 'tasks' | 'holders' | 'targetOwners'> {
-  const { isSubset, rules } = input;
+  const { isSubset, usesPlacementRules } = input;
   const holders = findHolders(taskIndex, members, input.assignedRows);
   const targetOwners = findHolders(taskIndex, members, input.targetRows);
   const isMarked = new Uint8Array(taskIndex.count);
-  if (rules.keepsStandbys) markDroppedReplicas(isMarked, members.length, input);
-  if (rules.prefersBestCopy) markRestoring(isMarked, taskIndex, members, holders);
+  if (usesPlacementRules) {
+    markDroppedReplicas(isMarked, members.length, input);
+    markRestoring(isMarked, taskIndex, members, holders);
+  }
   const movementByTask = new Int32Array(taskIndex.count).fill(NONE);
   const tasks = new Int32Array(taskIndex.count);
   let count = 0;

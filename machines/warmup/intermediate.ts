@@ -142,8 +142,7 @@ function hasReleasedStandby(builder: DecisionBuilder): boolean {
 /** A static member inherits the slice of its previous run, but not the stores that were in memory. */
 function hasReceiverRestarted(builder: DecisionBuilder, memberId: string): boolean {
   const { memberEpoch, assigned } = builder.member(memberId);
-  if (memberEpoch > JOIN_EPOCH || !builder.context.behaviour.placement.protectsHandovers)
-    return false;
+  if (memberEpoch > JOIN_EPOCH || !builder.context.behaviour.usesPlacementRules) return false;
   const [frozen, target] = [frozenAssignment(builder), builder.group.targets.get(memberId)];
   if (frozen === undefined || target === undefined) return false;
   const activeIn = ({ slices }: Pick<Refinement, 'slices'>) =>
@@ -156,7 +155,7 @@ function hasReceiverRestarted(builder: DecisionBuilder, memberId: string): boole
 function isMoveOutdated(builder: DecisionBuilder, memberId: string): boolean {
   const frozen = frozenAssignment(builder);
   if (frozen === undefined || !hasPart(frozen, memberId, 'restoringHolder')) return false;
-  if (!builder.context.behaviour.placement.protectsHandovers) return false;
+  if (!builder.context.behaviour.usesPlacementRules) return false;
   const activeIn = ({ slices }: Pick<Refinement, 'slices'>): TaskList =>
     (slices.get(memberId) ?? builder.group.targets.get(memberId))?.active ?? NO_TASKS;
   const { active } = builder.member(memberId).assigned;

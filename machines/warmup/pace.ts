@@ -82,7 +82,7 @@ export function usesProgress({
   behaviour,
   settings,
 }: Pick<DecisionContext, 'behaviour' | 'settings'>): boolean {
-  return behaviour.placement.tracksLag && settings.numWarmupReplicas > 0;
+  return behaviour.usesPlacementRules && settings.numWarmupReplicas > 0;
 }
 
 /**
@@ -101,7 +101,7 @@ export function isRestoring(builder: DecisionBuilder, memberId: string): boolean
 function mayRescue(builder: DecisionBuilder, memberId: string): boolean {
   const { group, transient, context } = builder;
   const { restoringMembers } = transient;
-  if (!context.behaviour.placement.prefersBestCopy || restoringMembers.size > FAST_RECEIVERS_MAX)
+  if (!context.behaviour.usesPlacementRules || restoringMembers.size > FAST_RECEIVERS_MAX)
     return false;
   const { standby } = builder.member(memberId).assigned;
   return [...restoringMembers.keys()].some(

@@ -29,14 +29,14 @@ export function pickRunner(
   index: MovementIndex,
   reports: Reports,
   movement: number,
-  { rules, pinnedTasks }: RefinerLimits,
+  { usesPlacementRules, pinnedTasks }: RefinerLimits,
 ): Runner {
   if (reports.isHolderRunning(movement)) {
     const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;
     const replica = isDraining ? findCaughtUpReplica(index, reports, movement) : undefined;
     return replica === undefined ? 'holder' : { member: replica.member, reason: 'drain' };
   }
-  if (!rules.prefersBestCopy) return findCaughtUpReplica(index, reports, movement) ?? 'targetOwner';
+  if (!usesPlacementRules) return findCaughtUpReplica(index, reports, movement) ?? 'targetOwner';
   const runner = pickBestCopy(index, reports, movement);
   if (typeof runner === 'string' || index.holders[movement] === NONE) return runner;
   const { subtopologyId, partition } = taskOf(index, movement);

@@ -151,7 +151,7 @@ export function awaitInterimRunner(
   const { interim } = original;
   if (interim?.reason !== 'drain' && before?.relief === undefined) return original;
   const holder = index.members[index.holders[movement] ?? NONE];
-  if (holder?.isDraining !== true || !limits.rules.protectsHandovers) return original;
+  if (holder?.isDraining !== true || !limits.usesPlacementRules) return original;
   const earlier = before?.relief?.holderId === holder.memberId ? before.relief.approach : undefined;
   const withRelief = (approach: Approach, changes: Partial<MovementPlan> = {}): MovementPlan => {
     const wait = original.wait ?? updateWait(before, holder.processId, NO_PROGRESS, limits.nowMs);
@@ -186,7 +186,7 @@ export function movesRunningTask(
   { outcome, interim }: MovementPlan,
 ): boolean {
   const moves = outcome === 'staged' ? interim !== undefined : outcome !== 'stays';
-  return moves && limits.rules.protectsHandovers && reports.isHolderRunning(movement);
+  return moves && limits.usesPlacementRules && reports.isHolderRunning(movement);
 }
 
 /**
@@ -245,7 +245,7 @@ function planWithinProcess(
 ): MovementPlan {
   const { index, reports, limits } = planner;
   const isRunning = reports.isHolderRunning(movement);
-  if (!isRunning && limits.rules.prefersBestCopy) {
+  if (!isRunning && limits.usesPlacementRules) {
     const interim = interimOf(pickRunner(index, reports, movement, limits));
     if (interim !== undefined) return withInterim(REPLANNING, interim);
   }
@@ -285,8 +285,7 @@ function protectSibling(planner: Planner, movement: number, granted: MovementPla
   if (member === targetOwner) return granted;
   const onTargetOwner = plan('staged', { lag, wait, warming: 'standby', standbyHost: targetOwner });
   const isRunning = reports.isHolderRunning(movement);
-  if (isRunning && outcome === 'atRest' && planner.limits.rules.protectsHandovers)
-    return onTargetOwner;
+  if (isRunning && outcome === 'atRest' && planner.limits.usesPlacementRules) return onTargetOwner;
   if (!mayLoseState(planner, movement, reports.offsetOf(replica))) return granted;
   // A holder that has just taken over still reports its standby, whose end offset may be unknown.
   const holderOffset = reports.holderOffsetOf(movement);
@@ -296,7 +295,7 @@ function protectSibling(planner: Planner, movement: number, granted: MovementPla
   const { acceptsNewTasks, reportedAtMs } = index.members[member] as RefinerMember;
   // After a group is loaded, a replica that has not been reported is likely to be current.
   const hasState = reportedAtMs === undefined || reports.offsetOf(replica) !== undefined;
-  if (!acceptsNewTasks || !hasState || !planner.limits.rules.prefersBestCopy) return granted;
+  if (!acceptsNewTasks || !hasState || !planner.limits.usesPlacementRules) return granted;
   return withInterim(REPLANNING, {
     member,
     reason: outcome === 'cold' ? 'mostAdvanced' : 'replica',
@@ -314,7 +313,7 @@ function awaitOwner(
 ): MovementPlan | undefined {
   const { limits } = planner;
   const { processId, isAttentive } = ownerOf(planner, movement);
-  if (!limits.rules.protectsHandovers || isAttentive) return undefined;
+  if (!limits.usesPlacementRules || isAttentive) return undefined;
   const wait = updateWait(before, processId, NO_PROGRESS, limits.nowMs);
   const expiresAtMs = handoverDeadlineMs(wait.sinceMs, limits);
   return expiresAtMs <= limits.nowMs
@@ -345,15 +344,15 @@ function isBeingClosedBySibling(planner: Planner, movement: number): boolean {
 /** Handles a target process that has no replica, although it may have state on disk. */
 function planWithoutReplica(planner: Planner, movement: number): MovementPlan {
   const { index, reports, limits } = planner;
-  const { prefersBestCopy } = limits.rules;
+  const { usesPlacementRules } = limits;
   const targetOwner = index.targetOwners[movement] ?? NONE;
   const hasHolder = index.holders[movement] !== NONE;
-  if (!hasHolder && prefersBestCopy && isBeingClosedBySibling(planner, movement)) return ON_DISK;
+  if (!hasHolder && usesPlacementRules && isBeingClosedBySibling(planner, movement)) return ON_DISK;
   const diskOffset =
-    prefersBestCopy || !hasHolder
+    usesPlacementRules || !hasHolder
       ? reports.diskOffsetOn(movement, processOf(index, targetOwner))
       : undefined;
-  if (diskOffset !== undefined && !prefersBestCopy) return ON_DISK;
+  if (diskOffset !== undefined && !usesPlacementRules) return ON_DISK;
   const runner = pickRunner(index, reports, movement, limits);
   if (runner === 'targetOwner') return diskOffset === undefined ? COLD : ON_DISK;
   const { reportsOffsets } = ownerOf(planner, movement);
@@ -368,7 +367,7 @@ function planWithoutReplica(planner: Planner, movement: number): MovementPlan {
     return interim?.reason === 'drain' ? opening : withInterim(opening, interim);
   }
   const isRescued =
-    prefersBestCopy &&
+    usesPlacementRules &&
     interim !== undefined &&
     (hasHolder ? interim.reason !== 'drain' : interim.reason === 'onDisk');
   return withInterim(isRescued ? REPLANNING : NEEDS_WARMUP, interim);
@@ -441,11 +440,7 @@ function planHandover(
 ): MovementPlan {
   const { index, reports, limits } = planner;
   const { isAttentive, reportsOffsets } = ownerOf(planner, movement);
-  if (
-    !limits.rules.protectsHandovers ||
-    reportsOffsets === 'no' ||
-    !reports.isHolderRunning(movement)
-  )
+  if (!limits.usesPlacementRules || reportsOffsets === 'no' || !reports.isHolderRunning(movement))
     return plan('caughtUp', { lag, wait: before });
   const targetOwner = index.targetOwners[movement] ?? NONE;
   const own = replicas.find((replica) => index.replicas.members[replica] === targetOwner);

@@ -24,11 +24,11 @@ export function recordReport(
   const { taskOffsets = stored.taskOffsets, taskEndOffsets = stored.taskEndOffsets } = report;
   const reporter = { assigned, taskOffsets, taskEndOffsets };
   const hasLaggingTask =
-    behaviour.placement.tracksLag &&
+    behaviour.usesPlacementRules &&
     (hasLaggingReplica(reporter, acceptableRecoveryLag) || hasUnfinishedRestoration(reporter));
   builder.updateMemberTransient(memberId, { ...report, hasLaggingTask });
   const isRestoring =
-    behaviour.placement.prefersBestCopy &&
+    behaviour.usesPlacementRules &&
     classic === undefined &&
     sumRestoringLags(reporter, acceptableRecoveryLag) > 0n;
   const { restoringMembers } = builder.transient;

@@ -144,13 +144,17 @@ export function refine(input: RefinerInput): RefinerResult | undefined {
           findMovements({ ...input, members: detours.members, previousIndex: directIndex }),
         );
   const { index, reports } = planner;
-  const { rules } = input;
+  const { usesPlacementRules } = input;
   const { allocated, nextInLine } = allocateSlots(index, reports, plans, input);
   const runners = findRunners(index, plans);
-  const kept = rules.keepsStandbys
+  const kept = usesPlacementRules
     ? keepStandbys(planner, plans, runners, input.standbyWaits)
     : NONE_KEPT;
-  const state = buildState({ index, plans, allocated, runners, detours }, kept.standbys, rules);
+  const state = buildState(
+    { index, plans, allocated, runners, detours },
+    kept.standbys,
+    usesPlacementRules,
+  );
   if (sumSurplus(state) !== countOrphans(state)) return undefined;
   const lacksMeasurement = lacksSize || reports.lacksEnd;
   return {
@@ -166,8 +170,8 @@ function planMovements(
   input: RefinerInput,
   index: MovementIndex,
 ): { readonly planner: Planner; readonly plans: MovementPlan[]; readonly lacksSize: boolean } {
-  const { waits, sizeOf, measuredEndOf, transactionOf, rules, trails } = input;
-  const ends = { estimatesEnds: rules.tracksLag, measuredEndOf, trails };
+  const { waits, sizeOf, measuredEndOf, transactionOf, usesPlacementRules, trails } = input;
+  const ends = { estimatesEnds: usesPlacementRules, measuredEndOf, trails };
   const reports = new Reports(index, input.acceptableRecoveryLag, ends);
   const planner = { index, reports, limits: input };
   const plans: MovementPlan[] = new Array(index.targetOwners.length);

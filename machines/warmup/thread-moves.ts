@@ -25,7 +25,7 @@ export function mayLoseState(
   openOffset: bigint | undefined,
 ): boolean {
   const owner = index.members[index.targetOwners[movement] ?? NONE] as RefinerMember;
-  if (!limits.rules.protectsHandovers || owner.reportsOffsets === 'no') return false;
+  if (!limits.usesPlacementRules || owner.reportsOffsets === 'no') return false;
   const { subtopologyId, partition } = taskOf(index, movement);
   const reported = indexedOffsets(owner.taskOffsets).get(taskKey(subtopologyId, partition));
   const onDisk = reported === NOT_STARTED || hasRivals(index, movement) ? undefined : reported;

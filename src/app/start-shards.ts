@@ -125,7 +125,7 @@ export async function startShards(
   const followed = (router: Router): Router => {
     history.follow({
       clock: systemClock,
-      tracksLag: config.behaviour.placement.tracksLag,
+      tracksLag: config.behaviour.usesPlacementRules,
       view: (groupId) => router.view(groupId),
       silenceMs: (groupId, memberId) =>
         shardFor(groupId, shards.all).timers.elapsedMs(sessionKey(groupId, memberId)),

@@ -53,21 +53,6 @@ export const assignmentSettings = {
     { min: 0 },
     'The maximum number of members that can use the handover heartbeat interval at the same time.',
   ),
-  'placement.track.lag': flag(
-    { kip: true, kafka: false },
-    {},
-    'Whether members that restore state report their progress every second, and a running task moves only when its new owner can continue at once. Requires warm-ups.',
-  ),
-  'placement.prefer.best.copy': flag(
-    { kip: true, kafka: false },
-    {},
-    'Whether a task that is not processing goes at once to the process with its most advanced state, including state on disk. Requires warm-ups.',
-  ),
-  'placement.keep.standbys': flag(
-    { kip: true, kafka: false },
-    {},
-    'Whether a caught-up replica is kept until the standby that replaces it has caught up. Requires warm-ups.',
-  ),
   'warmup.wait.max.ms': int(
     600_000,
     msOrZero,

@@ -16,11 +16,6 @@ export const protocolSettings = {
     {},
     'Whether a member that is fenced for an invalid member epoch is also removed from its group. In the kip profile, an outdated epoch never removes a member.',
   ),
-  'restart.removes.member': flag(
-    { kip: true, kafka: false },
-    {},
-    'Whether a Java member is removed before its session timeout when a member with the same process id and client id, or the same instance id, joins.',
-  ),
   'group.streams.disconnect.timeout.ms': int(
     { kip: 10_000, kafka: -1 },
     { ...msOrZero, min: -1, listedOnlyWhenSet: true },

@@ -585,7 +585,7 @@ describe('a join with the instance id of a static member that has crashed', () =
     expect(group.harness.router.view(GROUP_ID)?.group.drainMarks.size).to.equal(0);
   });
 
-  const withoutRestarts = resolveBehaviour('kip', { restartRemovesMember: false });
+  const withoutRestarts = { ...resolveBehaviour('kip'), restartRemovesMember: false };
   const cases: readonly [string, Options, successor: string, isClosedByClient: boolean][] = [
     ['Headgate closed the connection', {}, 'a2', false],
     ['restarts remove no member', { overrides: { behaviour: withoutRestarts } }, 'a2', true],

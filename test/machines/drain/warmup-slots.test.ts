@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { countTasks } from '../../../machines/model/task-list.ts';
 import { DrainFixture } from '../../support/machines/drain-fixture.ts';
 import { refineToText } from '../../support/warmup/refiner.ts';
@@ -144,7 +143,7 @@ describe('the warm-up slots of a drain', () => {
         A: { has: '0:[0-7]', isDraining: true },
         B: { has: '[]|[]|0:[0-2]', target: '0:[0-7]', reports: '0_0:5/900,0_1:5/900,0_2:850/900' },
       },
-      { drainWarmupsMax: 20, rules: resolveBehaviour('kip').placement },
+      { drainWarmupsMax: 20, usesPlacementRules: true },
     );
     expect(slices['B']).to.equal('[]|[]|0:[0-2]');
   });

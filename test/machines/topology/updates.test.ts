@@ -436,7 +436,7 @@ describe('a stale member', () => {
     const stale = { acceptsNewTasks: false, otherChangelogs: new Set(['0']) };
     const end = 50_000n;
     const options = {
-      rules: resolveBehaviour('kip').placement,
+      usesPlacementRules: true,
       measuredEndOf: () => ({ measuredAtMs: 0, end, size: end, emptiedEnds: [] }),
     };
 

@@ -25,7 +25,6 @@ import {
   refineOrThrow,
   refinerInput,
 } from '../../support/warmup/refiner.ts';
-import { placementRules } from '../../support/warmup/refiner-states.ts';
 
 const TASKS = 6;
 const MEMBERS = ['A1', 'A2', 'B1', 'B2', 'C', 'D', 'E', 'F', 'G', 'H', 'I', 'J'];
@@ -108,12 +107,12 @@ function memberSpecsOf(tasks: readonly Task[]): Readonly<Record<string, MemberSp
 
 /** Builds a group from the members and returns the affected ones. */
 function affectedMembersOf(input: RefinerInput): AffectedMembers {
-  const { members, rules, acceptableRecoveryLag } = input;
+  const { members, usesPlacementRules, acceptableRecoveryLag } = input;
   let { members: reports, restoringMembers } = newTransientState(1);
   for (const member of members) {
     const { memberId, taskOffsets, taskEndOffsets } = member;
     reports = reports.set(memberId, { ...INITIAL_MEMBER_TRANSIENT, taskOffsets, taskEndOffsets });
-    if (rules.prefersBestCopy && sumRestoringLags(member, acceptableRecoveryLag) > 0n)
+    if (usesPlacementRules && sumRestoringLags(member, acceptableRecoveryLag) > 0n)
       restoringMembers = restoringMembers.set(memberId, true);
   }
   const records = members.flatMap(({ memberId, processId, assigned, target }): GroupRecord[] => {
@@ -152,7 +151,7 @@ function affectedMembersOf(input: RefinerInput): AffectedMembers {
       missingInternalTopics: [],
     },
     { members: reports, restoringMembers },
-    rules,
+    usesPlacementRules,
   );
 }
 
@@ -162,10 +161,10 @@ describe('findAffectedMembers()', () => {
     fc.assert(
       fc.property(
         fc.array(task, { minLength: TASKS, maxLength: TASKS }),
-        placementRules,
-        (tasks, rules) => {
+        fc.boolean(),
+        (tasks, usesPlacementRules) => {
           const subtopologies = [{ subtopologyId: '0', taskCount: TASKS, stateful: true }];
-          const whole = refinerInput(memberSpecsOf(tasks), { subtopologies, rules });
+          const whole = refinerInput(memberSpecsOf(tasks), { subtopologies, usesPlacementRules });
           const { members: affected, isSubset } = affectedMembersOf(whole);
           seen[affected.length === 0 ? 'none' : isSubset ? 'subset' : 'whole']++;
           const ids = new Set(affected.map(({ memberId }) => memberId));
@@ -189,12 +188,7 @@ describe('findAffectedMembers()', () => {
       },
       {
         subtopologies: [{ subtopologyId: '0', taskCount: 1, stateful: true }],
-        rules: {
-          tracksLag: false,
-          protectsHandovers: false,
-          prefersBestCopy: true,
-          keepsStandbys: false,
-        },
+        usesPlacementRules: true,
       },
     );
     const { slices } = refineOrThrow(input);

@@ -5,7 +5,6 @@ import { fc } from '../../support/fast-check.ts';
 import { times } from '../../support/times.ts';
 import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
 import { NOT_STARTED, readReports, readRoles } from '../../support/warmup/refiner.ts';
-import { placementRules } from '../../support/warmup/refiner-states.ts';
 
 const NAMES = ['A', 'B', 'C'];
 const ROUND_MS = 20_000;
@@ -31,10 +30,10 @@ describe('placement with wrong offsets', () => {
       fc.property(
         fc.tuple(placement, placement),
         fc.tuple(claims, claims, claims),
-        placementRules,
+        fc.boolean(),
         fc.constantFrom<bigint | 'unknown' | undefined>(undefined, 'unknown', 50_000n, 90_000n),
-        ([from, to], claimsByMember, rules, end) => {
-          const fixture = new PlacementFixture(rules).start(targetsOf(from));
+        ([from, to], claimsByMember, usesPlacementRules, end) => {
+          const fixture = new PlacementFixture({ usesPlacementRules }).start(targetsOf(from));
           const { coordinator } = fixture;
           const { coordinatorSettings } = coordinator;
           coordinator.coordinatorSettings = {

@@ -31,8 +31,8 @@ function moveStandby(fixture = new PlacementFixture(), reports = '0_0:90000/9000
 const KEPT = { A: '0:[0-1]|[]|[]', B: '[]|0:[0]|[]', C: '[]|0:[0]|[]' };
 const RELEASED = { ...KEPT, B: '[]|[]|[]' };
 
-function withHeartbeats(heartbeatIntervalMs: number, rules = {}): PlacementFixture {
-  const fixture = new PlacementFixture(rules);
+function withHeartbeats(heartbeatIntervalMs: number): PlacementFixture {
+  const fixture = new PlacementFixture();
   fixture.coordinator.settings = { ...fixture.coordinator.settings, heartbeatIntervalMs };
   return fixture;
 }
@@ -125,12 +125,12 @@ describe('handover of a running task', () => {
     });
   }
 
-  for (const [tracksLag, intervalsMs] of [
+  for (const [usesPlacementRules, intervalsMs] of [
     [true, [50, 50, 300]],
     [false, [300, 300, 300]],
   ] as const) {
-    it(`gives the receiver intervals of ${intervalsMs} ms if tracksLag is ${tracksLag}`, () => {
-      const fixture = scaleOut(new PlacementFixture({ tracksLag }));
+    it(`gives the receiver intervals of ${intervalsMs} ms if usesPlacementRules is ${usesPlacementRules}`, () => {
+      const fixture = scaleOut(new PlacementFixture({ usesPlacementRules }));
       // The holder stays silent, so the task is not released.
       const actual = [0, 9999, 1].map((ms) => {
         fixture.coordinator.advance(ms);
@@ -150,8 +150,8 @@ describe('handover of a running task', () => {
     expect(fixture.tasks()).to.deep.equal(MOVED);
   });
 
-  it('moves at the acceptable lag, with regular intervals, if lags are not tracked', () => {
-    const fixture = scaleOut(new PlacementFixture({ tracksLag: false }));
+  it('moves at the acceptable lag, with regular intervals, without the placement rules', () => {
+    const fixture = scaleOut(new PlacementFixture({ usesPlacementRules: false }));
     expect(fixture.intervalsOf('B')).to.deep.equal(REGULAR);
     fixture.report('B', '0_1:80000/90000');
     expect(fixture.tasks()).to.deep.equal(MOVED);
@@ -252,8 +252,8 @@ describe('a task that is being restored', () => {
     expect(fixture.tasks()['B']).to.equal(RESCUED.B);
   });
 
-  it('stays if the best copy is not preferred', () => {
-    const fixture = restoring(new PlacementFixture({ prefersBestCopy: false }));
+  it('stays without the placement rules', () => {
+    const fixture = restoring(new PlacementFixture({ usesPlacementRules: false }));
     fixture.add('B', '0_1:90000');
     expect(fixture.tasks()).to.deep.equal({ A: '0:[0-1]|[]|[]', B: '[]|[]|[]' });
   });
@@ -326,8 +326,8 @@ describe('a standby that the target moves', () => {
     expect(fixture.intervalsOf('C')).to.deep.equal([5000, 500]);
   });
 
-  it('is released at once if standbys are not kept', () => {
-    const fixture = moveStandby(new PlacementFixture({ keepsStandbys: false }));
+  it('is released at once without the placement rules', () => {
+    const fixture = moveStandby(new PlacementFixture({ usesPlacementRules: false }));
     expect(fixture.tasks()).to.deep.equal(RELEASED);
   });
 
@@ -406,13 +406,10 @@ describe('a standby that the target moves', () => {
     expect(fixture.tasks()).to.deep.equal(RELEASED);
   });
 
-  for (const [tracksLag, intervalMs, dueMs] of [
-    [true, 5_000, 15_000],
-    [true, 1_000, 15_000],
-    [false, 5_000, 75_000],
-  ] as const) {
-    it(`is kept on the former owner for ${dueMs} ms without a report, with heartbeats every ${intervalMs} ms, if tracksLag is ${tracksLag}`, () => {
-      const fixture = withHeartbeats(intervalMs, { tracksLag }).start({
+  for (const intervalMs of [5_000, 1_000]) {
+    const dueMs = 15_000;
+    it(`is kept on the former owner for ${dueMs} ms without a report, with heartbeats every ${intervalMs} ms`, () => {
+      const fixture = withHeartbeats(intervalMs).start({
         A: '0:[0-1]',
         B: '[]|0:[1]',
       });

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import {
   type MemberSpec,
@@ -15,7 +14,7 @@ type Specs = Readonly<Record<string, MemberSpec>>;
 function place(specs: Specs, options: Partial<RefinerInput> = {}) {
   return refineToText(specs, {
     subtopologies: [{ subtopologyId: '0', taskCount: 1, stateful: true }],
-    rules: resolveBehaviour('kip').placement,
+    usesPlacementRules: true,
     ...options,
   });
 }
@@ -43,8 +42,7 @@ describe('refine(): a drain that has waited for a stalled replica', () => {
   it('does not force the task from its interim runner to that replica', () => {
     const T = { ...OWNER, ...standby(1000) };
     const waitsAfter = (specs: Specs, options: Partial<RefinerInput>) =>
-      refineOrThrow(refinerInput(specs, { rules: resolveBehaviour('kip').placement, ...options }))
-        .waits;
+      refineOrThrow(refinerInput(specs, { usesPlacementRules: true, ...options })).waits;
     const A = { ...HOLDER, isDraining: true };
     const nowMs = 700_000;
     const waits = waitsAfter(
@@ -64,12 +62,11 @@ describe('refine(): a standby that is still restoring when it could relieve a dr
 
   /** Returns who runs the task after each round of reports. The rounds are 2.5 s apart. */
   function runnersAfter(...rounds: Specs[]): string {
-    const rules = resolveBehaviour('kip').placement;
     let waits: RefinerInput['waits'] = new Map();
     const runners = rounds.map((round, count) => {
       const [specs, nowMs] = [{ A, T: OWNER, ...round }, count * 2500];
       const [move = ''] = place(specs, { nowMs, waits }).moves;
-      waits = refineOrThrow(refinerInput(specs, { rules, nowMs, waits })).waits;
+      waits = refineOrThrow(refinerInput(specs, { usesPlacementRules: true, nowMs, waits })).waits;
       return /(\w),/.exec(move)?.[1];
     });
     return runners.join('');

@@ -116,12 +116,7 @@ describe('refine(): properties', () => {
       },
       {
         warmupsMax: 1,
-        rules: {
-          tracksLag: true,
-          protectsHandovers: true,
-          prefersBestCopy: true,
-          keepsStandbys: true,
-        },
+        usesPlacementRules: true,
       },
     );
     expect(slices).to.deep.equal({ A: '0:[0-1]|[]|[]', B: '[]|0:[0]|[]', C: '[]|[]|0:[1]' });

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import {
   handOver,
@@ -176,7 +175,6 @@ describe('refine(): versions and waits (WU-16)', () => {
   });
 
   it('grants a task at the deadline if its slow receiver reports an acceptable lag only after each poll', () => {
-    const { placement: rules } = resolveBehaviour('kip');
     let waits: RefinerInput['waits'] = new Map();
     // The thread publishes its offset every 8 s, and the changelog grows by 30 records per second.
     const moves = [0, 4, 8, 12, 16].map((seconds) => {
@@ -187,7 +185,7 @@ describe('refine(): versions and waits (WU-16)', () => {
         B: { has: '0:[7]|[]|0:[1]', target: '0:[1,7]', reports },
       };
       const refinement = refineOrThrow(
-        refinerInput(members, { rules, waits, nowMs: 1000 * seconds }),
+        refinerInput(members, { usesPlacementRules: true, waits, nowMs: 1000 * seconds }),
       );
       waits = refinement.waits;
       return movesOf(refinement)[0];

@@ -1,6 +1,5 @@
 import { expect } from 'chai';
 import { describeGroup } from '../../../machines/admin/describe.ts';
-import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { stickyAssignor } from '../../support/assignors/sticky-assignor.ts';
@@ -21,7 +20,7 @@ function createFixture(warmups: number, assignor?: 'sticky'): GroupFixture {
 /** Makes a task move as soon as its lag is acceptable, without a handover step. */
 function withoutPlacementRules(fixture: GroupFixture): GroupFixture {
   const { coordinator } = fixture;
-  coordinator.behaviour = { ...coordinator.behaviour, placement: NO_PLACEMENT_RULES };
+  coordinator.behaviour = { ...coordinator.behaviour, usesPlacementRules: false };
   return fixture;
 }
 

@@ -127,12 +127,6 @@ describe('moves of measured tasks', () => {
 });
 
 describe('a small task whose target owner is on the regular heartbeat interval', () => {
-  const rules = {
-    tracksLag: true,
-    protectsHandovers: true,
-    prefersBestCopy: true,
-    keepsStandbys: true,
-  };
   const subtopologies = [{ subtopologyId: '0', taskCount: 1, stateful: true }];
   const running = { has: '0:[0]||' };
   const standby = { has: '|0:[0]|', reports: '0_0:10/10' };
@@ -140,7 +134,13 @@ describe('a small task whose target owner is on the regular heartbeat interval',
   function refineAt(nowMs: number, A: object, size: 'small' | 'unmeasured', options = {}) {
     const { isAttentive = false, ...previous }: { isAttentive?: boolean } = options;
     const members = { A, B: { target: '0:[0]|', isAttentive } };
-    const input = { subtopologies, rules, nowMs, flooredIntervalMs: 5_000, sizeOf: () => size };
+    const input = {
+      subtopologies,
+      usesPlacementRules: true,
+      nowMs,
+      flooredIntervalMs: 5_000,
+      sizeOf: () => size,
+    };
     const { slices, waits } = refineOrThrow(refinerInput(members, { ...input, ...previous }));
     return { runner: slices.get('A')?.active.length === 1 ? 'A' : 'B', waits };
   }

@@ -3,12 +3,6 @@ import type { RefinerInput } from '../../../machines/warmup/refine.ts';
 import { PlacementFixture } from '../../support/warmup/placement-fixture.ts';
 import { type MemberSpec, refineToText } from '../../support/warmup/refiner.ts';
 
-const rules = {
-  tracksLag: true,
-  protectsHandovers: true,
-  prefersBestCopy: true,
-  keepsStandbys: true,
-};
 const withChangelogs = (count: number): Partial<RefinerInput> => ({
   subtopologies: [
     { subtopologyId: '0', taskCount: 1, stateful: true, stateChangelogTopics: Array(count) },
@@ -22,7 +16,7 @@ function plan(
 ): ReturnType<typeof refineToText> {
   return refineToText(
     { A1: { process: 'pA', ...A1 }, A2: { process: 'pA', ...A2 }, ...others },
-    { rules, nowMs: 20_000, ...withChangelogs(1), ...options },
+    { usesPlacementRules: true, nowMs: 20_000, ...withChangelogs(1), ...options },
   );
 }
 

@@ -156,8 +156,8 @@ export class Cluster {
       handoverHeartbeatIntervalMs: TICK_MS,
       warmupWaitMaxMs: WARMUP_WAIT_MAX_MS,
     };
-    if (scenario.rules !== undefined)
-      coordinator.behaviour = { ...coordinator.behaviour, placement: scenario.rules };
+    if (scenario.usesPlacementRules === false)
+      coordinator.behaviour = { ...coordinator.behaviour, usesPlacementRules: false };
     coordinator.verifiesRecords = seed % 8 === 0;
     coordinator.holdRuns = hasSlowRuns;
     coordinator.changelogSizes = isGateway ? NOT_MEASURED : undefined;

@@ -17,20 +17,20 @@ export type Mutant = {
 
 export const MUTANTS: readonly Mutant[] = [
   {
-    rule: 'placement.track.lag',
-    edit: ['model/profile', 'tracksLag: true', 'tracksLag: false'],
+    rule: 'the placement rules',
+    edit: ['model/profile', 'usesPlacementRules: kip', 'usesPlacementRules: false'],
     start: ['planned', 4],
     expectedFailure: /paused for \d+ ms/,
   },
   {
-    rule: 'placement.prefer.best.copy',
-    edit: ['model/profile', 'prefersBestCopy: true', 'prefersBestCopy: false'],
-    start: ['faults', 11],
+    rule: 'the preference for the best copy',
+    edit: ['warmup/pick-runner', '!usesPlacementRules', 'true'],
+    start: ['faults', 45],
     expectedFailure: /is being restored although a caught-up copy exists/,
   },
   {
-    rule: 'placement.keep.standbys',
-    edit: ['model/profile', 'keepsStandbys: true', 'keepsStandbys: false'],
+    rule: 'kept standbys',
+    edit: ['warmup/refine', 'kept = usesPlacementRules', 'kept = false'],
     start: ['planned', 1],
     expectedFailure: /lost a caught-up standby/,
   },

@@ -1,5 +1,4 @@
 import { ASSIGNORS } from '../../../machines/model/assignors.ts';
-import type { PlacementRules } from '../../../machines/model/profile.ts';
 import { Chance } from '../../differential/chance.ts';
 
 /**
@@ -132,8 +131,8 @@ export type Scenario = {
   /** One for each partition of the stateful subtopology. */
   readonly changelogs: readonly Changelog[];
   readonly events: readonly Event[];
-  /** Replaces the default placement rules, without which the promises do not hold. */
-  readonly rules?: PlacementRules;
+  /** Turns the placement rules off, without which the promises do not hold. */
+  readonly usesPlacementRules?: false;
   /** Whether to compare each refinement with a full one, which is slow. */
   readonly checksRefinements?: true;
 };
@@ -247,7 +246,7 @@ export function generateSimpleScenario(family: Family, seed: number): Scenario {
     stores: ONE_PERSISTENT_STORE,
     changelogs: Array.from({ length: random.between(3, 8) }, changelog),
     events: Array.from({ length: isCalm ? 3 : 8 }, event),
-    ...(family === 'rules' && { rules: incompleteRules(seed), checksRefinements: true }),
+    ...(family === 'rules' && { usesPlacementRules: false, checksRefinements: true }),
     ...(hasTakeovers && {
       takeoverTimeoutMs: random.pick([4000, 4000, 6000]),
       standbys: random.pick([1, 1, 2]),
@@ -278,16 +277,5 @@ export function takeoverAfter(kind: EventKind, downtimeMs: number): Partial<Scen
     isGateway: true,
     changelogs: Array.from({ length: 4 }, () => ({ records: 60_000, recordsPerSecond: 20 })),
     events: [{ kind, choice: 0, downtimeMs, gapMs: 'untilSettled' }],
-  };
-}
-
-/** Successive seeds select the seven combinations of settings in which some rule is off. */
-function incompleteRules(seed: number): PlacementRules {
-  const bits = seed % 7;
-  return {
-    tracksLag: (bits & 1) > 0,
-    protectsHandovers: (bits & 1) > 0,
-    prefersBestCopy: (bits & 2) > 0,
-    keepsStandbys: (bits & 4) > 0,
   };
 }

@@ -37,7 +37,7 @@ export function simulate(scenario: Scenario): Result {
     coordinator.onDecision = () => refinements.check(coordinator.entry, coordinator.context());
   let failure: string | undefined;
   try {
-    new Operator(cluster, scenario.rules === undefined ? checker : undefined).run();
+    new Operator(cluster, scenario.usesPlacementRules === false ? undefined : checker).run();
   } catch (cause) {
     failure = errorMessage(cause);
     cluster.note('The run fails');

@@ -1,4 +1,4 @@
-import { NO_PLACEMENT_RULES, resolveBehaviour } from '../../../machines/model/profile.ts';
+import { resolveBehaviour } from '../../../machines/model/profile.ts';
 import { readChangelogSizes } from '../machines/changelog-sizes.ts';
 import type { InMemoryCoordinator } from '../machines/in-memory-coordinator.ts';
 import { SETTINGS } from './recorded-settings.ts';
@@ -59,8 +59,7 @@ export const TRACE_SETTINGS: Readonly<
   },
   /** `off` disables all placement rules, and `on` restores those of the `kip` profile. */
   placement: (coordinator, value) => {
-    const placement = value === 'off' ? NO_PLACEMENT_RULES : resolveBehaviour('kip').placement;
-    coordinator.behaviour = { ...coordinator.behaviour, placement };
+    coordinator.behaviour = { ...coordinator.behaviour, usesPlacementRules: value !== 'off' };
   },
   fencing: (coordinator, value) => {
     coordinator.behaviour = { ...coordinator.behaviour, fenceRemovesMember: value === 'removes' };

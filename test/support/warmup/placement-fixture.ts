@@ -1,5 +1,4 @@
 import { type ChangelogSizes, NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
-import { type PlacementRules, resolveBehaviour } from '../../../machines/model/profile.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { GroupFixture } from '../machines/group-fixture.ts';
 import { readReports, readRoles, writeRoles } from './refiner.ts';
@@ -17,15 +16,11 @@ export class PlacementFixture extends GroupFixture {
   readonly #journal: string[] = [];
   readonly #responses = new Map<string, HeartbeatResponse | undefined>();
 
-  constructor(rules: Partial<PlacementRules> = {}, taskCount = 2) {
+  constructor({ usesPlacementRules = true } = {}, taskCount = 2) {
     super({ in: taskCount, topology: 'T' });
     const { coordinator } = this;
     const { behaviour, settings, coordinatorSettings } = coordinator;
-    coordinator.behaviour = {
-      ...behaviour,
-      placement: resolveBehaviour('kip', { placement: { ...behaviour.placement, ...rules } })
-        .placement,
-    };
+    coordinator.behaviour = { ...behaviour, usesPlacementRules };
     coordinator.settings = { ...settings, numWarmupReplicas: 2 };
     coordinator.coordinatorSettings = { ...coordinatorSettings, handoverHeartbeatIntervalMs: 300 };
     coordinator.assignor = ({ members }) => {

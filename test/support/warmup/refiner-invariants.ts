@@ -54,7 +54,7 @@ function isCaughtUp(input: RefinerInput, member: RefinerMember, key: string): bo
 /** Whether a reported lag is acceptable and nothing suggests that it is out of date. */
 function isSurelyCaughtUp(input: RefinerInput, member: RefinerMember, key: string): boolean {
   if (!isCaughtUp(input, member, key)) return false;
-  if (!input.rules.tracksLag) return true;
+  if (!input.usesPlacementRules) return true;
   const separator = key.lastIndexOf('_');
   const measured = input.measuredEndOf?.(key.slice(0, separator), Number(key.slice(separator + 1)));
   const offset = find(member.taskOffsets, key) ?? 0n;
@@ -73,7 +73,7 @@ function lacksEnd(member: RefinerMember, key: string): boolean {
 }
 
 function mayBeCaughtUp(input: RefinerInput, member: RefinerMember, key: string): boolean {
-  return isCaughtUp(input, member, key) || (input.rules.tracksLag && lacksEnd(member, key));
+  return isCaughtUp(input, member, key) || (input.usesPlacementRules && lacksEnd(member, key));
 }
 
 function isRunning(input: RefinerInput, holder: RefinerMember | undefined, key: string): boolean {
@@ -105,7 +105,7 @@ function checkInterim(
       processId === runner.processId && (find(taskOffsets, key) ?? 0n) > 0n,
   );
   check(
-    input.rules.prefersBestCopy && !wasRunning && hasState && (isReplica || runner.acceptsNewTasks),
+    input.usesPlacementRules && !wasRunning && hasState && (isReplica || runner.acceptsNewTasks),
     () => `staged task ${key} must run on its holder or on a usable copy`,
   );
 }
@@ -146,7 +146,7 @@ function check(condition: boolean, message: () => string): void {
 
 /** Checks a refinement against the refiner's invariants. Each assertion message states one. */
 export function checkRefinement(input: RefinerInput, refinement: Refinement): void {
-  const { members, warmupsMax, drainWarmupsMax, rules } = input;
+  const { members, warmupsMax, drainWarmupsMax, usesPlacementRules } = input;
   const stateful = new Set(
     input.subtopologies.filter((item) => item.stateful).map(({ subtopologyId }) => subtopologyId),
   );
@@ -238,9 +238,9 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
         role === 'standby' ||
         role === 'warmup' ||
         (role === 'active' && isDetour) ||
-        (rules.keepsStandbys && (role === 'active' || isOnDisk));
+        (usesPlacementRules && (role === 'active' || isOnDisk));
       check(
-        hasCopy || targetStandbys.includes(member) || (member === owner && rules.tracksLag),
+        hasCopy || targetStandbys.includes(member) || (member === owner && usesPlacementRules),
         () => `a standby of ${key} must be an existing copy or in the target`,
       );
     }
@@ -255,7 +255,7 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     );
     check(
       standbys.length - uncertain.length <=
-        targetStandbys.length * (rules.keepsStandbys ? 2 : 1) + 1,
+        targetStandbys.length * (usesPlacementRules ? 2 : 1) + 1,
       () => `${key} must have at most one extra standby, and one for each that is replaced`,
     );
     if (move?.kind === 'staged' && move.warming === 'noRoom') {
@@ -273,7 +273,7 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
       refinement.keptStandbys.some(
         (kept) => kept.hasTimedOut && taskKey(kept.subtopologyId, kept.partition) === key,
       );
-    if (rules.keepsStandbys && !isExempt && runner !== undefined)
+    if (usesPlacementRules && !isExempt && runner !== undefined)
       checkProtection(input, key, targetStandbys.length, holders, placements);
     if (move?.kind === 'granted' && move.reason === 'caughtUp') {
       const isReady = holders.some(
@@ -290,7 +290,8 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     );
     for (const member of ready) {
       const isStillWarmup = inRole(placements, 'warmup').includes(member);
-      const isHandover = rules.tracksLag && move?.kind === 'staged' && move.warming === 'handover';
+      const isHandover =
+        usesPlacementRules && move?.kind === 'staged' && move.warming === 'handover';
       check(
         !isStillWarmup || isHandover,
         () => `a caught-up warm-up of ${key} must not remain a warm-up`,
@@ -320,7 +321,7 @@ export function checkRefinement(input: RefinerInput, refinement: Refinement): vo
     const [owner] = inRole(targeted.get(key), 'active');
     return !isStateful(key) || inRole(current.get(key), 'active')[0] === owner;
   });
-  if (isOnTarget && !rules.keepsStandbys && !rules.prefersBestCopy) {
+  if (isOnTarget && !usesPlacementRules) {
     const target = slicesOf(input, { ...refinement, slices: new Map() });
     expect(
       slicesOf(input, refinement),

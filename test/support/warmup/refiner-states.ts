@@ -36,15 +36,6 @@ const taskOnProcess = fc.record({
 });
 type TaskOnProcess = typeof taskOnProcess extends fc.Arbitrary<infer T> ? T : never;
 
-/** Generates every combination of the switches. */
-export const placementRules = fc
-  .record({
-    tracksLag: fc.boolean(),
-    prefersBestCopy: fc.boolean(),
-    keepsStandbys: fc.boolean(),
-  })
-  .map((rules) => ({ ...rules, protectsHandovers: rules.tracksLag }));
-
 /** A compact group state, which {@link inputOf} expands. */
 export const groupSpec = fc.record({
   tasks: fc.array(fc.tuple(taskOnProcess, taskOnProcess, taskOnProcess, taskOnProcess), {
@@ -61,7 +52,7 @@ export const groupSpec = fc.record({
   warmupsMax: fc.integer({ min: 1, max: 4 }),
   /** The further slots for drains. There are none under an explicit limit. */
   drainSlots: fc.constantFrom(0, 0, 1, 2, 18),
-  rules: placementRules,
+  usesPlacementRules: fc.boolean(),
   /** The condition of each process. */
   conditions: fc.array(
     fc.constantFrom('ok', 'ok', 'ok', 'ok', 'draining', 'stale', 'away', 'silent', 'inattentive'),
@@ -85,7 +76,7 @@ export type GroupSpec = typeof groupSpec extends fc.Arbitrary<infer T> ? T : nev
  * at most once per process.
  */
 export function inputOf(spec: GroupSpec): RefinerInput {
-  const { tasks, versions, warmupsMax, rules, conditions, end } = spec;
+  const { tasks, versions, warmupsMax, usesPlacementRules, conditions, end } = spec;
   const is = (memberIndex: number, ...kinds: readonly string[]): boolean =>
     kinds.includes(conditions[[...new Set(PROCESSES)].indexOf(PROCESSES[memberIndex] ?? '')] ?? '');
   const empty = () => ({ active: [], standby: [], warmup: [] }) as Record<Role, Task[]>;
@@ -139,7 +130,7 @@ export function inputOf(spec: GroupSpec): RefinerInput {
     waits: new Map(),
     standbyWaits: new Map(),
     flooredIntervalMs: 5_000,
-    rules,
+    usesPlacementRules,
     measuredEndOf:
       end === undefined
         ? undefined

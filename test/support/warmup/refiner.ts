@@ -1,7 +1,6 @@
 /** A compact text notation for refiner inputs and results. */
 
 import type { RefinerMember } from '../../../machines/model/movement-index.ts';
-import { NO_PLACEMENT_RULES } from '../../../machines/model/profile.ts';
 import type { Refinement, TaskMove } from '../../../machines/model/refinement.ts';
 import { taskKey } from '../../../machines/model/task-list.ts';
 import type { TaskOffset, TasksByRole } from '../../../machines/model/tasks.ts';
@@ -92,7 +91,7 @@ export function refinerInput(
     reportIntervalMs: 65_000,
     flooredIntervalMs: 5_000,
     standbyWaits: new Map(),
-    rules: NO_PLACEMENT_RULES,
+    usesPlacementRules: false,
     ...options,
   };
 }

@@ -62,7 +62,7 @@ export function missingStandbys(context: Context, observed: Observations): Draft
   const { standbyWaits, sinceMs } = observed;
   if (standbyWaits === undefined || nowMs - sinceMs < STARTUP_MS) return undefined;
   if (settings.numStandbyReplicas === 0) return undefined;
-  const hasFastReports = context.behaviour.placement.tracksLag && settings.numWarmupReplicas > 0;
+  const hasFastReports = context.behaviour.usesPlacementRules && settings.numWarmupReplicas > 0;
   // Where a lagging replica is not reported more often, a single report must not look lasting.
   const lastsMs = STANDBY_GAP_LASTS_MS + (hasFastReports ? 0 : settings.taskOffsetIntervalMs);
   const waits = [...standbyWaits].filter(([, wait]) => nowMs - wait.sinceMs >= lastsMs);
