@@ -40,7 +40,7 @@ export type Property = {
 export function parseProperties(text: string): ReadonlyMap<string, Property> {
   // The library's error for a bad `\u` has no line and quotes the value, which may be a password.
   // These escapes are therefore hidden from its parser, and decoded for each entry below.
-  const hidden = text.replace(INDENT, '').replaceAll('\\u', '\\\0');
+  const hidden = text.replace(INDENT, ' ').replaceAll('\\u', '\\\0');
   const entries = new Map<string, Property>();
   for (const node of new Properties(hidden).getProperties()) {
     const line = node.startingLineNumber;

@@ -70,6 +70,10 @@ describe('parseProperties()', () => {
     expect(read('\u00a0a=1\n\ufeff# b\n\ufeffc=\u00a02')).to.deep.equal({ a: '1', c: '\u00a02' });
   });
 
+  it('counts a line of only whitespace between different line breaks', () => {
+    expect(parseProperties('\r \na=1').get('a')).to.include({ line: 3 });
+  });
+
   it('round-trips arbitrary escaped keys and values', () => {
     const text = fc.string({ unit: 'binary', maxLength: 8 });
     fc.assert(

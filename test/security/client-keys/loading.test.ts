@@ -169,7 +169,7 @@ describe('the directory of client keys', () => {
     await open();
     write({ 'payments.pem': pem(payments) });
     await until('the new key', () => keyOf(payments));
-    expect(problems().map((text) => text.replace(/ on \d.*|(?<=ELOOP).*/, ''))).to.have.members([
+    expect(problems().map((text) => text.replace(/ on \d.*/, ''))).to.have.members([
       "authority.pem: No file begins with a client's certificate for its private key",
       'cut.crt: It is damaged or incomplete',
       'loop: It cannot be read: too many symbolic links encountered',
