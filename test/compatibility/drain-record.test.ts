@@ -5,6 +5,12 @@ const KEY = Buffer.from('759600016700016d', 'hex');
 /** Each release wrote these bytes. No recorded store has the mark of a drain, because it would expire. */
 const RECORDED = [
   {
+    drain: 'a plain drain',
+    release: 'ac4f76cc',
+    hex: '0000000001a2ecb1b9db00',
+    value: { expiresAtMs: 1_799_267_400_155 },
+  },
+  {
     drain: 'an inherited drain',
     release: '489bb8ff',
     hex: '00000000000000000bb802000800000000000007d001110102700461707000000000000003e80100',
