@@ -40,7 +40,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The compatibility tests build earlier releases from their commits.
+          # The compatibility tests build the last release from its commit.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v5

@@ -1,7 +1,5 @@
-import { BENCHMARK_PROBES, RECORDED_PROBES } from './recorded-probes.ts';
-import { testProbe } from './snapshot.ts';
+import { BENCHMARK_PROBES, testSnapshot } from './interface-probes.ts';
 
-describe('compatibility with the benchmarks of the releases', () => {
-  for (const { name, probe, snapshots } of RECORDED_PROBES)
-    if (BENCHMARK_PROBES.includes(name)) testProbe(probe, snapshots);
+describe("the benchmarks' output", () => {
+  for (const name of BENCHMARK_PROBES) testSnapshot(name);
 });

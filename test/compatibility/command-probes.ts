@@ -1,4 +1,4 @@
-/** Probes of the commands and files that the fourth release added. */
+/** Probes of the undo file, the XState chart and the group configs. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import type { Probe } from './snapshot.ts';
 type XStateMachine = { initial: string; states: Record<string, unknown> };
 
 export const COMMAND_PROBES: Record<string, Probe> = {
-  /** An operator can keep an undo file across an upgrade or a rollback, so its text is pinned. */
+  /** An operator can keep an undo file across a rollback, so the text that is written is pinned too. */
   'undo-file': (build) =>
     withDeployment('standalone', (settings, dataDir) =>
       build.serve(settings, async ({ client, port }) => {

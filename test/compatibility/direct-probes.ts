@@ -25,11 +25,11 @@ const HEARTBEAT = 'StreamsGroupHeartbeat';
 const HEADER = { correlationId: 1, clientId: 'app' };
 /** How the released library ends a heartbeat: with the one tagged field 10000, whose value is 1. */
 const LIBRARY_TAGS = Buffer.from('01904e0101', 'hex');
-/** From release 0.4.0 on, field 9998, 9997 or 9999 can precede that one. */
+/** Field 9998, 9997 or 9999 can precede that one. */
 const HOLDING_TAGS = Buffer.from('028e4e0101904e0101', 'hex');
 const THROUGH_GATEWAY_TAGS = Buffer.from('028d4e0101904e0101', 'hex');
 export const DRAIN_TAGS = Buffer.from('028f4e0101904e0101', 'hex');
-/** Field 9999 of a response. The libraries up to 0.7.0 read only its first byte, so both mean the same to them. */
+/** Field 9999 of a response. Both forms mean that the drain is running. */
 const DRAINING = '018f4e0100';
 const DRAINING_AND_PROTECTED = '018f4e020001';
 const NO_TAGS = Buffer.of(0);

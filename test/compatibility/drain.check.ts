@@ -105,9 +105,9 @@ describe('a drain in a LevelDB store', function () {
 
   after(() => rmSync(folder, { recursive: true, force: true }));
 
-  it('keeps running through an upgrade from ac4f76cc, a rollback and a restored backup', async function () {
-    skipWithoutRelease(this, 'ac4f76cc');
-    const released = await releasedMainFile('ac4f76cc');
+  it('keeps running through an upgrade from the last release, a rollback and a restored backup', async function () {
+    skipWithoutRelease(this);
+    const released = await releasedMainFile();
     const journal = async () => {
       const response = await fetch(`http://${admin}/groups/g/journal`);
       return ((await response.json()) as { entries: unknown[] }).entries;
@@ -119,8 +119,7 @@ describe('a drain in a LevelDB store', function () {
     drain = new RunningDrain('g', () => WireClient.connect(address?.port ?? 0));
     await drain.start(admin, released);
 
-    // An earlier release does not show the history in blocks.
-    const lengths = new Map([[released, (await journal()).length]]);
+    let entries = await journal();
     for (const [name, main] of [
       ['upgraded', mainFile],
       ['upgraded', released],
@@ -133,15 +132,14 @@ describe('a drain in a LevelDB store', function () {
       expect(await running.server.kill('SIGTERM')).to.equal(0);
       running = await serve(name, main);
       await drain.expectRunning(admin);
-      const { length } = await journal();
-      expect(length).to.be.at.least(Math.max(lengths.get(released) ?? 0, lengths.get(main) ?? 0));
-      lengths.set(main, length);
+      const earlier = entries;
+      entries = await journal();
+      expect(entries.slice(0, earlier.length)).to.deep.equal(earlier);
     }
     await drain.finish();
   });
 
-  it('survives a backup, its restoration and a run of ee3d0091', async function () {
-    skipWithoutRelease(this);
+  it('survives a backup and its restoration', async () => {
     const first = await serve('first');
     const connection = await ClientConnection.open(first.address, { clientId: 'test' });
     await createTopics(connection, { [TOPIC]: PARTITIONS.length });
@@ -154,10 +152,6 @@ describe('a drain in a LevelDB store', function () {
     await store('backup', join(folder, 'backup'), '--admin', admin);
     await first.server.kill('SIGKILL');
     await store('restore', join(folder, 'backup'), join(folder, 'restored'));
-
-    const released = await serve('restored', await releasedMainFile());
-    await released.server.waitForLine(released.server.err, /Skipped records of an unknown type/);
-    expect(await released.server.kill('SIGTERM')).to.equal(0);
 
     await serve('restored');
     await app.expectStillDrained(admin);
@@ -175,10 +169,8 @@ describe('a drain with several instances', function () {
   let cluster: FakeCluster;
   let instances: InstanceSet;
   let admin: string;
-  let rolledBack: Application;
 
-  before(async function () {
-    skipWithoutRelease(this);
+  before(async () => {
     cluster = await FakeCluster.open(systemClock);
     cluster.setTopic(TOPIC, PARTITIONS.length);
     cluster.kafka.coordinator.sessionTimeoutMs.min = 3_000;
@@ -220,27 +212,5 @@ describe('a drain with several instances', function () {
     await instances.stop(SECOND, 'SIGKILL');
     await instances.settled();
     await Promise.all(apps.map((app) => app.expectStillDrained(admin)));
-  });
-
-  it('says that the owner is too old, if it runs ee3d0091', async () => {
-    await instances.startReleased(SECOND);
-    const { owner } = await instances.locate('a');
-    rolledBack = apps[owner === SECOND ? 0 : 1] as Application;
-    expect(await rolledBack.state(admin)).to.match(/^501 .* runs an older release of Headgate/);
-    const io = new FakeIo();
-    await io.run('groups', 'rebalance', rolledBack.group.groupId, '--admin', admin);
-    expect(io.errors).to.contain('runs an older release of Headgate');
-  });
-
-  it('does not return after that owner has given the process tasks', async () => {
-    const { group, leaving, staying } = rolledBack;
-    const extra = rolledBack.start('extra');
-    await group.sharing(leaving, staying, extra);
-    expect(await instances.stop(SECOND, 'SIGTERM')).to.equal(0);
-    await instances.settled();
-    expect(await rolledBack.state(admin)).to.equal('notDraining');
-    await extra.leave();
-    await group.sharing(leaving, staying);
-    await group.expectUnharmed();
   });
 });

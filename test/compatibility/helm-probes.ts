@@ -9,7 +9,7 @@ import type { Build } from './build.ts';
 import { collect, fixture, type Probe } from './snapshot.ts';
 
 const CHART = 'docs/examples/deployment/chart';
-/** No value of release 0.4.0 controls these fields, so a release may tune them. */
+/** No value in the first `helm-values.yaml` controls these fields, so a release may tune them. */
 const TUNING = [
   ...['minReadySeconds', 'strategy', 'topologySpreadConstraints', 'lifecycle', 'securityContext'],
   ...['startupProbe', 'readinessProbe', 'livenessProbe'],
@@ -37,10 +37,8 @@ export const HELM_PROBES: Record<string, Probe> = {
   },
 
   'helm-manifests': (build) => render(build, '3a794f68', TUNING),
-};
 
-/** The values that the sixth release added, some of which control the security contexts. */
-export const HELM_POD_PROBES: Record<string, Probe> = {
+  /** Some of these values control the security contexts. */
   'helm-manifests-pod': (build) =>
     render(
       build,

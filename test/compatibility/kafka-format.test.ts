@@ -13,7 +13,7 @@ import {
   STATE_TOPIC,
   setOverride,
 } from '../support/store/kafka-instance.ts';
-import { readSnapshot } from './snapshot.ts';
+import { readFixture } from './snapshot.ts';
 
 /** The key and value are in hexadecimal. */
 type Row = { topic: string; partition: number; key: string; value: string };
@@ -23,7 +23,7 @@ const GZIP_MAGIC = '1f8b';
 const bytes = (hex: string) => Buffer.from(hex, 'hex');
 
 describe('format 1 of the Kafka store', () => {
-  const recorded: Row[] = readSnapshot('kafka-format-1');
+  const recorded: Row[] = readFixture('kafka-format-1');
 
   it('is read from the recorded bytes', async () => {
     const kafka = new FakeKafka();

@@ -1,4 +1,4 @@
-/** Probes of what the fifth release added for those who watch applications. */
+/** Probes of the interfaces for those who watch applications. */
 
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import { waitFor } from '../support/wait-for.ts';

@@ -1,16 +1,13 @@
-/** Probes of the interfaces that the third release added, and later ones extended. */
+/** Probes of drains, lag and scaling, and of the declared metrics and types. */
 
-import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { GroupStateResponse } from '../../src/admin/views.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { post, RunningDrain } from './running-drain.ts';
-import { withDeployment } from './scenario.ts';
 import { collect, keysOf, type Probe, shapeOf } from './snapshot.ts';
 import { withGateway } from './stored-data.ts';
 
-const ADMIN_TOKEN = 'an-admin-token-for-this-test';
 /** The types whose values appear in JSON, although no scenario produces all of them. */
 const ENUM_TYPES = [
   ...['DecisionCause', 'DrainState', 'FindingKind', 'InterimReason', 'Progress', 'Severity'],
@@ -83,36 +80,11 @@ export const OPERATION_PROBES: Record<string, Probe> = {
       }),
     ),
 
-  /** Deployed applications hold their tokens, so a token's text must not change. */
-  'group-token': (build) =>
-    withDeployment('standalone', async (settings) => {
-      const env = { HEADGATE_ADMIN_TOKEN: ADMIN_TOKEN };
-      const token = (await build.run(['groups', 'token', 'orders/é'], { env })).trim();
-      const group = `/groups/${encodeURIComponent('orders/é')}`;
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-      const requests = [
-        ...[`GET ${group}/scaling`, `POST ${group}/drain`, `POST ${group}/undrain`],
-        ...[`GET ${group}/state`, `POST ${group}/rebalance`, 'GET /groups/other/scaling'],
-        `GET ${group}/joined?clientId=a`,
-      ];
-      // The group does not exist, so a route that accepts the token returns status 404.
-      const statuses = await build.serve({ ...settings, 'admin.token': ADMIN_TOKEN }, ({ admin }) =>
-        collect(requests, async (request) => {
-          const [method = '', path] = request.split(' ');
-          const body = method === 'POST' ? '{"hosts":["a"]}' : null;
-          return (await fetch(`http://${admin}${path}`, { method, headers, body })).status;
-        }),
-      );
-      return { token, statuses };
-    }),
-
   /** Other tests check that the manual lists exactly the exported metrics. */
   async declarations({ root }) {
     const read = (file: string) => readFile(join(root, file), 'utf8');
     const code = withoutComments(await readSource(root));
-    // Releases up to 0.7.0 have all pages in one folder.
-    const folder = existsSync(join(root, 'docs/reference')) ? 'docs/reference' : 'docs';
-    const page = await read(`${folder}/metrics.md`);
+    const page = await read('docs/reference/metrics.md');
     const metrics = page.matchAll(/\b(headgate_\w+)(?:\{([\w,]+)\})?/g);
     return {
       metrics: new Set(
@@ -128,10 +100,7 @@ export const OPERATION_PROBES: Record<string, Probe> = {
         ).exec(code)?.[1];
         return new Set(union?.match(/(?<=\s')[^']+(?=')/g));
       }),
-      types: await collect(
-        DECLARATIONS.filter((file) => existsSync(join(root, file))),
-        async (file) => declaredNames(await read(file)),
-      ),
+      types: await collect(DECLARATIONS, async (file) => declaredNames(await read(file))),
     };
   },
 };

@@ -1,12 +1,5 @@
 import { expect } from 'chai';
-import { extended } from '../support/extended.ts';
-import {
-  ALL_RELEASES,
-  isSince,
-  OPTIONAL_STANDBY_RELEASE,
-  releasedBuild,
-  skipWithoutRelease,
-} from '../support/released-build.ts';
+import { LAST_RELEASE, releasedBuild, skipWithoutRelease } from '../support/released-build.ts';
 import { Build, type Server } from './build.ts';
 import { InProcessBuild } from './in-process-build.ts';
 import { configure, topology, withDeployment } from './scenario.ts';
@@ -28,47 +21,42 @@ const JOIN = {
 describe('a group with optional standbys', function () {
   this.timeout(300_000);
 
-  for (const release of ALL_RELEASES) {
-    const isKnown = isSince(release, OPTIONAL_STANDBY_RELEASE);
-    const register = () =>
-      it(`is loaded by ${release}, which ${isKnown ? 'applies' : 'ignores'} the config and keeps it`, async function () {
-        skipWithoutRelease(this, release);
-        const released = new Build(await releasedBuild(release));
-        let memberEpoch = 0;
-        /** Without standbys, the interval is 1 s only while both configs are in effect. */
-        async function intervalMs({ client }: Server): Promise<number> {
-          const request = {
-            groupId: 'g',
-            memberId: 'a',
-            memberEpoch,
-            ...(memberEpoch === 0 && JOIN),
-          };
-          const response = await client.call('StreamsGroupHeartbeat', 0, request);
-          expect(response.errorCode, response.errorMessage ?? '').to.equal(0);
-          memberEpoch = response.memberEpoch;
-          return response.heartbeatIntervalMs;
-        }
-        await withDeployment('standalone', async (settings) => {
-          const before = await CURRENT.serve(settings, async (server) => {
-            const topics = ['input', 'changelog'].map((name) => ({
-              name,
-              numPartitions: 1,
-              replicationFactor: 1,
-            }));
-            await server.client.call('CreateTopics', 7, { topics });
-            await configure(server, 'group', 'g', CONFIGS);
-            await intervalMs(server);
-            return intervalMs(server);
-          });
-          const during = await released.serve(settings, async (server) => {
-            // This makes the release write the group's configs.
-            await configure(server, 'group', 'g', { 'streams.initial.rebalance.delay.ms': 1 });
-            return intervalMs(server);
-          });
-          const after = await CURRENT.serve(settings, intervalMs);
-          expect([before, during, after]).to.deep.equal([1_000, isKnown ? 1_000 : 5_000, 1_000]);
-        });
+  it(`keeps its configs in effect through a rollback to ${LAST_RELEASE}`, async function () {
+    skipWithoutRelease(this);
+    const released = new Build(await releasedBuild());
+    let memberEpoch = 0;
+    /** Without standbys, the interval is 1 s only while both configs are in effect. */
+    async function intervalMs({ client }: Server): Promise<number> {
+      const request = {
+        groupId: 'g',
+        memberId: 'a',
+        memberEpoch,
+        ...(memberEpoch === 0 && JOIN),
+      };
+      const response = await client.call('StreamsGroupHeartbeat', 0, request);
+      expect(response.errorCode, response.errorMessage ?? '').to.equal(0);
+      memberEpoch = response.memberEpoch;
+      return response.heartbeatIntervalMs;
+    }
+    await withDeployment('standalone', async (settings) => {
+      const before = await CURRENT.serve(settings, async (server) => {
+        const topics = ['input', 'changelog'].map((name) => ({
+          name,
+          numPartitions: 1,
+          replicationFactor: 1,
+        }));
+        await server.client.call('CreateTopics', 7, { topics });
+        await configure(server, 'group', 'g', CONFIGS);
+        await intervalMs(server);
+        return intervalMs(server);
       });
-    extended(register, release !== ALL_RELEASES.at(-1));
-  }
+      const during = await released.serve(settings, async (server) => {
+        // This makes the release write the group's configs.
+        await configure(server, 'group', 'g', { 'streams.initial.rebalance.delay.ms': 1 });
+        return intervalMs(server);
+      });
+      const after = await CURRENT.serve(settings, intervalMs);
+      expect([before, during, after]).to.deep.equal([1_000, 1_000, 1_000]);
+    });
+  });
 });

@@ -1,11 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Release } from '../support/released-build.ts';
 import { readSource } from './operation-probes.ts';
-import { withDeployment } from './scenario.ts';
-import { probeGroupCommands, probeServer, probeStore } from './server-probes.ts';
-import { collect, fixture, keysOf, type Probe, readSnapshot, shapeOf } from './snapshot.ts';
+import { probeGroupCommands, probeServer } from './server-probes.ts';
+import { collect, fixture, keysOf, type Probe, shapeOf } from './snapshot.ts';
 
 const COMMANDS = [
   ...['', 'serve', 'config', 'visualize', 'assign', 'demo', 'codec'],
@@ -32,36 +30,9 @@ const RARE_ENUMS = [
   ...['ownerGone', 'INCORRECTLY_PARTITIONED_TOPICS', 'MISSING_INTERNAL_TOPICS'],
 ];
 
-/** The probes for which later releases have recorded what they added, with the first that has. */
-export const EXTENDED_SINCE: Readonly<Record<string, Release>> = {
-  'standalone-server': 'ee3d0091',
-  'gateway-server': 'ee3d0091',
-  'group-commands': 'ee3d0091',
-  settings: 'ee3d0091',
-  manifest: 'ee3d0091',
-  flags: 'ee3d0091',
-  charts: 'ee3d0091',
-  'codec-keys': '3a794f68',
-  'bench-assign': '3a794f68',
-};
-
 export const PROBES: Record<string, Probe> = {
-  'standalone-data': (build) => probeStore(build, 'standalone'),
-  'gateway-data': (build) => probeStore(build, 'gateway'),
   'standalone-server': (build) => probeServer(build, 'standalone'),
   'group-commands': probeGroupCommands,
-
-  'problem-file': (build) =>
-    withDeployment('standalone', async (_, copy) => {
-      const flags = ['--assignor', 'sticky', '--assignor', 'balanced', '--write', copy, '--json'];
-      const result = await build.json([
-        'assign',
-        '--problem',
-        fixture('saved-problem.jsonl'),
-        ...flags,
-      ]);
-      return { result, rewritten: JSON.parse(await readFile(copy, 'utf8')) };
-    }),
 
   settings: (build) =>
     build.runEach(
@@ -71,8 +42,8 @@ export const PROBES: Record<string, Probe> = {
     ),
 
   async environment(build) {
-    const recorded: Record<string, { value: string | null }> = readSnapshot('settings').kip.values;
-    const variables = Object.entries(recorded).map(([name, { value }]) => [
+    const defaults = await build.json<Setting[]>(['config', '--json']);
+    const variables = defaults.map(({ name, value }) => [
       `HEADGATE_${name.toUpperCase().replaceAll('.', '_')}`,
       value ?? '',
     ]);

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { streamsJoin } from '../support/migration/scripted-members.ts';
-import { releasedBuild, skipWithoutRelease, TIMELINE_RELEASE } from '../support/released-build.ts';
+import { LAST_RELEASE, releasedBuild, skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { Build, SERVER_WAIT } from './build.ts';
 import { DRAIN_TAGS, exchange } from './direct-probes.ts';
@@ -9,10 +9,10 @@ import { drainState } from './running-drain.ts';
 import { withGateway } from './stored-data.ts';
 
 describe('the mark of a refused drain', () => {
-  it(`is read by ${TIMELINE_RELEASE} after a rollback, and expires there`, async function () {
+  it(`is read by ${LAST_RELEASE} after a rollback, and expires there`, async function () {
     this.timeout(300_000);
-    skipWithoutRelease(this, TIMELINE_RELEASE);
-    const released = new Build(await releasedBuild(TIMELINE_RELEASE));
+    skipWithoutRelease(this);
+    const released = new Build(await releasedBuild());
     await withGateway(async (defaults) => {
       const settings = { ...defaults, 'group.streams.session.timeout.ms': 10_000 };
       const memberEpoch = await new InProcessBuild().serve(settings, async ({ client, admin }) => {

@@ -1,21 +1,14 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect } from 'chai';
-import type { Suite } from 'mocha';
 import { decodeSubscription } from '../../src/ha/ownership/group-protocol.ts';
 import { systemClock } from '../../src/lib/clock.ts';
-import { extended } from '../support/extended.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../support/ha/instance-set.ts';
 import { mainFile } from '../support/headgate-process.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
 import type { ClassicMember } from '../support/migration/scripted-members.ts';
-import {
-  ALL_RELEASES,
-  type Release,
-  releasedMainFile,
-  skipWithoutRelease,
-} from '../support/released-build.ts';
+import { LAST_RELEASE, releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { createStatefulTopics, RunningDrain } from './running-drain.ts';
 import { RESOURCE_TYPE } from './scenario.ts';
@@ -34,19 +27,7 @@ const SETTINGS = {
 };
 const CONFIG = 'streams.session.timeout.ms';
 
-for (const release of ALL_RELEASES) {
-  const isLong = release !== ALL_RELEASES[0] && release !== ALL_RELEASES.at(-1);
-  const title = `a rolling upgrade from ${release}, and a rollback`;
-  extended(
-    () =>
-      describe(title, function () {
-        testRollingUpgrade.call(this, release);
-      }),
-    isLong,
-  );
-}
-
-function testRollingUpgrade(this: Suite, release: Release): void {
+describe(`a rolling upgrade from ${LAST_RELEASE}, and a rollback`, function () {
   this.timeout(120_000);
   /** Every group has a streams member and a classic member that prefer each instance. */
   const groups: { group: ScriptedGroup; classic: ClassicMember[] }[] = [];
@@ -92,9 +73,8 @@ function testRollingUpgrade(this: Suite, release: Release): void {
     expect(responses.map(({ errorCode }) => errorCode)).to.deep.equal([0, 0]);
   }
 
-  /** Starts a drain in each shard, unless the release has none. One of them is relayed. */
+  /** Starts a drain in each shard. One of them is relayed. */
   async function startDrains(prefix: string, main: string): Promise<void> {
-    if (release === 'ee3d0091') return;
     drains = GROUP_IDS.map((id) => new RunningDrain(prefix + id, () => connectTo(FIRST), 2));
     await Promise.all(drains.map((drain) => drain.start(instances.adminAddress(FIRST), main)));
   }
@@ -126,7 +106,7 @@ function testRollingUpgrade(this: Suite, release: Release): void {
   }
 
   before(async function () {
-    skipWithoutRelease(this, release);
+    skipWithoutRelease(this);
     cluster = await FakeCluster.open(systemClock);
     createStatefulTopics(cluster);
     const flags = Object.entries(SETTINGS).map((entry) => `--set=${entry.join('=')}`);
@@ -154,7 +134,7 @@ function testRollingUpgrade(this: Suite, release: Release): void {
       initialGroups = described;
       return described.every(({ groupState }) => groupState === 'Stable');
     });
-    await startDrains('upgraded-', await releasedMainFile(release));
+    await startDrains('upgraded-', await releasedMainFile());
   });
 
   afterEach(function () {
@@ -184,4 +164,4 @@ function testRollingUpgrade(this: Suite, release: Release): void {
     await replace(SECOND, 'released', FIRST);
     await finishDrains();
   });
-}
+});

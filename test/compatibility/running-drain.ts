@@ -120,7 +120,7 @@ export class RunningDrain {
     await this.group.expectUnharmed();
   }
 
-  /** Waits until all four tasks warm up at once. Releases up to 0.7.0 allow a drain two warm-ups. */
+  /** Waits until all four tasks warm up at once. */
   expectAllWarmups(): Promise<void> {
     const hasAll = () => this.#warmupCount === PARTITIONS.length;
     return this.group.until('a warm-up of every task', hasAll);

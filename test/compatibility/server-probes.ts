@@ -1,10 +1,10 @@
-import { cp, readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { decodeEntries } from '../../src/store/journal/journal-index.ts';
 import type { Build, Server } from './build.ts';
 import { GROUPS, type Mode, RESOURCE_TYPE, runScenario, withDeployment } from './scenario.ts';
-import { collect, fixture, shapeOf } from './snapshot.ts';
+import { collect, shapeOf } from './snapshot.ts';
 
 const ROUTES = [
   '/',
@@ -34,14 +34,6 @@ const QUERIES = [
 const OVERRIDE_SOURCES = [1, 2, 3, 8];
 /** The key prefix of Kafka's binary records. All other stored values are JSON. */
 const RECORD_PREFIX = '10';
-
-/** Opens a copy of the recorded store and reads all of its data. */
-export function probeStore(build: Build, mode: Mode) {
-  return withDeployment(mode, async (settings, dataDir) => {
-    await cp(fixture(mode), dataDir, { recursive: true });
-    return build.serve(settings, (server) => readStoredData(server, mode));
-  });
-}
 
 /** Reads everything that the scenario stores. */
 export async function readStoredData(server: Server, mode: Mode) {

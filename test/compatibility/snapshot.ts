@@ -1,11 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Build } from './build.ts';
+import type { Build } from './build.ts';
 
 export const PROJECT_ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-/** This release has its fixtures directly in `fixtures/`. Each later one has a folder of its name. */
-export const FIRST_RELEASE = '0501eca';
 
 /** Observes one part of a build's interface. A `Set` in the result may gain elements later. */
 export type Probe = (build: Build) => Promise<unknown>;
@@ -25,17 +23,17 @@ const TIMING_DEPENDENT =
 /** Never recorded either: a transition's cause is a sentence, unlike a journal entry's. */
 const PROSE = /\.(definition|transitions)\[\]\.cause = /;
 
-/** A lower default for a minimum only admits more values. */
-const WIDENED_RANGES = [
-  '.kip.values.group.streams.min.heartbeat.interval.ms.value: expected "5000", found "1000"',
-];
-
+/** Returns the path of a file that a release wrote, or of its expected contents. Neither ever changes. */
 export function fixture(...path: string[]): string {
   return join(PROJECT_ROOT, 'test/compatibility/fixtures', ...path);
 }
 
-export function readSnapshot(name: string) {
+export function readFixture(name: string) {
   return JSON.parse(readFileSync(fixture(`${name}.json`), 'utf8'));
+}
+
+export function snapshotFile(probeName: string): string {
+  return join(PROJECT_ROOT, 'test/compatibility/snapshots', `${probeName}.json`);
 }
 
 /** Lists the key paths, value types and enum values that occur in any of the samples. */
@@ -87,36 +85,10 @@ export function breakingChanges(recorded: unknown, actual: unknown, path = ''): 
   return expected === found ? [] : [`${path}: expected ${expected}, found ${found}`];
 }
 
-/** Omits what earlier releases have recorded already. Returns undefined if nothing is new. */
-export function additions(earlier: readonly unknown[], observed: unknown): unknown {
-  if (earlier.length === 0) return observed;
-  if (observed instanceof Set) {
-    const lines: string[] = JSON.parse(serialize(observed));
-    const added = lines.filter((line) => !earlier.flat().includes(line));
-    return added.length > 0 ? added : undefined;
-  }
-  if (!isObject(observed)) return undefined;
-  const earlierAt = (key: string) =>
-    earlier.filter(isObject).flatMap((each) => (key in each ? [each[key]] : []));
-  const added = Object.entries(observed)
-    .map(([key, value]) => [key, additions(earlierAt(key), value)])
-    .filter(([, value]) => value !== undefined);
-  return added.length > 0 ? Object.fromEntries(added) : undefined;
-}
-
-/** Declares a test that compares what the probe observes in this checkout with the snapshots. */
-export function testProbe(
-  probe: Probe,
-  snapshots: readonly string[],
-  build: Build = new Build(PROJECT_ROOT),
-): void {
-  it(`preserves everything recorded in ${snapshots.join(' and ')}`, async () => {
-    const observed = await probe(build);
-    const changes = snapshots
-      .flatMap((name) => breakingChanges(readSnapshot(name), observed))
-      .filter((change) => !WIDENED_RANGES.includes(change));
-    if (changes.length > 0) throw new Error(`Breaking changes:\n${changes.join('\n')}`);
-  }).timeout(300_000);
+/** Throws an error that lists every breaking change. */
+export function expectPreserved(recorded: unknown, observed: unknown): void {
+  const changes = breakingChanges(recorded, observed);
+  if (changes.length > 0) throw new Error(`Breaking changes:\n${changes.join('\n')}`);
 }
 
 /** Reads all keys concurrently and returns the results by key. */

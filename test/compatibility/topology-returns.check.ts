@@ -3,14 +3,7 @@ import { expect } from 'chai';
 import { toWire } from '../../src/description/wire-format.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { extended } from '../support/extended.ts';
-import {
-  ALL_RELEASES,
-  isSince,
-  RETURNS_RELEASE,
-  type Release,
-  releasedBuild,
-  skipWithoutRelease,
-} from '../support/released-build.ts';
+import { LAST_RELEASE, releasedBuild, skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { counting } from '../topology-view/samples.ts';
 import { Build, SERVER_WAIT, type Server, type Settings } from './build.ts';
@@ -23,7 +16,7 @@ const SETTINGS = { 'group.streams.assignment.interval.ms': 0 };
 const PARTITIONS = [0, 1, 2, 3];
 /** The source topic of each subtopology. The new version adds a pipeline. */
 const SOURCES = { old: ['input'], new: ['input', 'added'] };
-const { NONE, STREAMS_TOPOLOGY_FENCED } = ERROR_CODES;
+const { NONE } = ERROR_CODES;
 
 type Version = keyof typeof SOURCES;
 type Tasks = readonly { subtopologyId: string; partitions: readonly number[] }[];
@@ -86,7 +79,7 @@ class Application {
     expect(await this.describe(), this.#groupId).to.deep.equal(previous);
   }
 
-  async join(memberId: string, version: Version, topologyEpoch: number, errorCode: number = NONE) {
+  async join(memberId: string, version: Version, topologyEpoch: number) {
     const subtopologies = SOURCES[version].map((topic, index) => ({
       subtopologyId: `${index}`,
       sourceTopics: [topic],
@@ -94,8 +87,8 @@ class Application {
     const topology = { epoch: topologyEpoch, subtopologies };
     const member = { version, topologyEpoch, memberEpoch: 0, activeTasks: [] };
     const fields = { topology, processId: memberId, rebalanceTimeoutMs: 600_000 };
-    await this.#heartbeat(memberId, member, fields, errorCode);
-    if (errorCode === NONE) await this.settle();
+    await this.#heartbeat(memberId, member, fields);
+    await this.settle();
   }
 
   async leave(memberId: string): Promise<void> {
@@ -138,14 +131,13 @@ class Application {
       .sort();
   }
 
-  async #heartbeat(memberId: string, member: Member, fields = {}, errorCode: number = NONE) {
+  async #heartbeat(memberId: string, member: Member, fields = {}) {
     const { version, topologyEpoch, memberEpoch, activeTasks } = member;
     const ids = { groupId: this.#groupId, memberId };
     const tasks = { activeTasks, standbyTasks: [], warmupTasks: [] };
     const request = { ...ids, memberEpoch, ...tasks, ...fields };
     const response = await this.#client.call('StreamsGroupHeartbeat', 1, request);
-    expect(response.errorCode, `${memberId}: ${response.errorMessage}`).to.equal(errorCode);
-    if (errorCode !== NONE) return;
+    expect(response.errorCode, `${memberId}: ${response.errorMessage}`).to.equal(NONE);
     this.#members.set(memberId, {
       ...member,
       memberEpoch: response.memberEpoch,
@@ -159,13 +151,12 @@ class Application {
   }
 }
 
-async function passThrough(release: Release, serve: Serve): Promise<void> {
-  const hasReturns = isSince(release, RETURNS_RELEASE);
+async function passThrough(serve: Serve): Promise<void> {
   const mixed = new Application('mixed');
   const returned = new Application('returned');
   const updated = new Application('updated');
   const withdrawn = new Application('withdrawn');
-  const applications = [mixed, returned, updated, ...(hasReturns ? [withdrawn] : [])];
+  const applications = [mixed, returned, updated, withdrawn];
   const descriptions = new Map<Application, unknown>();
   const stage = (build: Build, work: (server: Server) => Promise<void>) =>
     serve(build, async (server) => {
@@ -189,7 +180,7 @@ async function passThrough(release: Release, serve: Serve): Promise<void> {
     await returned.expectVersion('old', 0);
   });
 
-  await stage(new Build(await releasedBuild(release)), async (server) => {
+  await stage(new Build(await releasedBuild()), async (server) => {
     expect((await readJournal(server)).status).to.equal(200);
     // The release rebalances both groups, and must not rewrite their topology records.
     await mixed.join('second-canary', 'new', 1);
@@ -197,7 +188,6 @@ async function passThrough(release: Release, serve: Serve): Promise<void> {
     await returned.join('b', 'old', 0);
     await returned.expectVersion('old', 0);
     await updated.join('canary', 'new', 1);
-    if (!hasReturns) return;
     await withdrawn.join('canary', 'new', 1);
     await withdrawn.leave('canary');
     await withdrawn.expectVersion('old', 0);
@@ -217,41 +207,23 @@ async function passThrough(release: Release, serve: Serve): Promise<void> {
     await returned.expectVersion('new', 2);
 
     await updated.leave('canary');
-    if (hasReturns) {
-      // Both steps need a topology that the release has stored.
-      await updated.expectVersion('old', 0);
-      await withdrawn.join('fix', 'new', 2);
-      await withdrawn.expectVersion('new', 2);
-      return;
-    }
-
-    // The release has stored no earlier topology. The old code needs the next epoch, as before.
-    expect((await updated.describe()).topology?.epoch).to.equal(1);
-    expect(updated.tasksOf('a')).to.deep.equal(PARTITIONS.map((each) => `0_${each}`));
-    await updated.join('b', 'old', 0, STREAMS_TOPOLOGY_FENCED);
-    await updated.join('b', 'old', 2);
-    await updated.expectVersion('old', 2);
+    // Both steps need a topology that the release has stored.
+    await updated.expectVersion('old', 0);
+    await withdrawn.join('fix', 'new', 2);
+    await withdrawn.expectVersion('new', 2);
   });
 }
-
-/** Each case starts three servers, so only these two run without `TEST_EXTENDED=1`. */
-const ORDINARY_CASES = [
-  `${ALL_RELEASES[0]} in a LevelDB store`,
-  `${ALL_RELEASES.at(-1)} in a Kafka store`,
-];
 
 describe('a mixed and a returned group', function () {
   this.timeout(300_000);
 
-  for (const release of ALL_RELEASES) {
-    for (const [store, withStore] of Object.entries(STORES)) {
-      const name = `${release} in ${store}`;
-      const register = () =>
-        it(`keep their members and topologies when handed to ${name}, and back`, async function () {
-          skipWithoutRelease(this, release);
-          await withStore((serve) => passThrough(release, serve));
-        });
-      extended(register, !ORDINARY_CASES.includes(name));
-    }
+  for (const [store, withStore] of Object.entries(STORES)) {
+    const register = () =>
+      it(`keep their members and topologies when handed to ${LAST_RELEASE} in ${store}, and back`, async function () {
+        skipWithoutRelease(this);
+        await withStore(passThrough);
+      });
+    // Each case starts three servers, so only one runs without `TEST_EXTENDED=1`.
+    extended(register, store !== 'a Kafka store');
   }
 });

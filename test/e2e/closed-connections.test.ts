@@ -210,10 +210,7 @@ describe('closed connections', function () {
         'upstream.metadata.poll.ms': 200,
         'upstream.bootstrap.servers': `127.0.0.1:${cluster.broker(1).port}`,
       };
-      // The release does not know this setting, so each group sets its own timeout.
-      const flags = Object.entries(settings)
-        .filter(([name]) => name !== 'group.streams.disconnect.timeout.ms')
-        .map((entry) => `--set=${entry.join('=')}`);
+      const flags = Object.entries(settings).map((entry) => `--set=${entry.join('=')}`);
       instances = await InstanceSet.create({ flags, hasBalancer: false });
       await instances.start(OWNER, RECEIVER);
     });
@@ -225,18 +222,9 @@ describe('closed connections', function () {
       await cluster?.stop();
     });
 
-    async function startGroupOn(
-      owner: string,
-      receiver: string,
-      prefix: string,
-      configs = [{ name: 'streams.disconnect.timeout.ms', value: String(TIMEOUT_MS) }],
-    ) {
+    async function startGroupOn(owner: string, receiver: string, prefix: string) {
       const groupId = await groupOn(owner, prefix);
       const client = await startGroup(groupId, at(receiver), at(owner));
-      const resources = [{ resourceType: RESOURCE_TYPES.group, resourceName: groupId, configs }];
-      const admin = new WireClient(connect(at(owner)));
-      clients.push(admin);
-      await admin.call('IncrementalAlterConfigs', 1, { resources });
       return { groupId, client };
     }
 
@@ -252,8 +240,8 @@ describe('closed connections', function () {
       for (const { client } of [closed, fromRelease, toRelease]) client.socket.end();
       aborted.client.write(Buffer.from([0xff, 0xff, 0xff, 0xff]));
       await Promise.all([
-        expectRemoval(get, closed.groupId),
-        ...[aborted, fromRelease, toRelease].map(({ groupId }) => expectNoRemoval(get, groupId)),
+        ...[closed, fromRelease, toRelease].map(({ groupId }) => expectRemoval(get, groupId)),
+        expectNoRemoval(get, aborted.groupId),
       ]);
       expect(instances.log.filter((line) => line.includes('Cannot relay'))).to.deep.equal([]);
     });
@@ -274,7 +262,11 @@ describe('closed connections', function () {
 
     it('stay open while the instance that holds them is frozen, which starts no takeover', async () => {
       const configs = [{ name: 'streams.takeover.timeout.ms', value: '4000' }];
-      const { groupId } = await startGroupOn(OWNER, RECEIVER, 'frozen-relay', configs);
+      const { groupId } = await startGroupOn(OWNER, RECEIVER, 'frozen-relay');
+      const resources = [{ resourceType: RESOURCE_TYPES.group, resourceName: groupId, configs }];
+      const admin = new WireClient(connect(at(OWNER)));
+      clients.push(admin);
+      await admin.call('IncrementalAlterConfigs', 1, { resources });
       await sleep(2_000);
       instances.freeze(RECEIVER);
       await sleep(5_500);

@@ -4,7 +4,7 @@ import { expect } from 'chai';
 import { Build, type Server } from '../compatibility/build.ts';
 import { GROUPS, withDeployment } from '../compatibility/scenario.ts';
 import { readStoredData } from '../compatibility/server-probes.ts';
-import { breakingChanges, fixture, PROJECT_ROOT, readSnapshot } from '../compatibility/snapshot.ts';
+import { breakingChanges, fixture, PROJECT_ROOT, readFixture } from '../compatibility/snapshot.ts';
 import { FakeIo } from '../support/fake-io.ts';
 
 describe('store=kafka', () => {
@@ -21,7 +21,7 @@ describe('store=kafka', () => {
       ];
 
       // Ports are not stored in Kafka, and journal entries are numbered again.
-      const { ports, ...recorded } = readSnapshot('gateway-data');
+      const { ports, ...recorded } = readFixture('gateway-data');
       for (const groupId of GROUPS)
         for (const entry of recorded.journals[groupId].entries) delete entry.sequence;
       const expectAllData = async (server: Server) =>

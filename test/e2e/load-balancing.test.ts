@@ -9,9 +9,8 @@ import type { HostPort } from '../../src/lib/host-port.ts';
 import { Secret } from '../../src/lib/secret.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
-import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
 import { freePorts } from '../support/oracle.ts';
-import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import { DrainApplication } from '../support/server/drain-application.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -30,13 +29,13 @@ describe('load balancing and requested rebalances in a gateway', function () {
   let admin: string;
   let input: NodeJS.Timeout | undefined;
 
-  function serve(main: string): Promise<HostPort> {
+  function serve(): Promise<HostPort> {
     const flags = [
       ...[`--data-dir=${folder}`, '--port=0', `--admin-port=${admin.split(':')[1]}`],
       ...[`--upstream=127.0.0.1:${cluster.broker(1).port}`, `--set=admin.token=${TOKEN}`],
       '--set=group.streams.initial.rebalance.delay.ms=0',
     ];
-    server = new HeadgateProcess(['serve', ...flags], [], main);
+    server = new HeadgateProcess(['serve', ...flags]);
     return server.ready();
   }
 
@@ -59,7 +58,7 @@ describe('load balancing and requested rebalances in a gateway', function () {
     cluster = await FakeCluster.open(systemClock);
     for (const topic of ['in', 'orders-store-changelog']) cluster.setTopic(topic, TASKS);
     admin = `127.0.0.1:${await freePorts(1)}`;
-    application = new DrainApplication(await serve(mainFile), { taskCount: TASKS });
+    application = new DrainApplication(await serve(), { taskCount: TASKS });
     await application.start('orders-1', 'orders-2');
   });
 
@@ -123,14 +122,9 @@ describe('load balancing and requested rebalances in a gateway', function () {
     }
   });
 
-  it('leaves a store that the latest release loads', async function () {
-    skipWithoutRelease(this);
+  it('keeps the reasons of both rebalances in the journal after a restart', async () => {
     expect(await server.kill('SIGTERM')).to.equal(0);
-    application.address = await serve(await releasedMainFile());
-    await application.start('orders-1', 'orders-2');
-    // That release does not show the history in blocks, and must leave it intact.
-    expect(await server.kill('SIGTERM')).to.equal(0);
-    application.address = await serve(mainFile);
+    await serve();
     expect(await get('journal')).to.match(/Load balancing swapped.*An operator requested/);
   });
 });

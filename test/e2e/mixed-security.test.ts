@@ -180,13 +180,12 @@ describe('instances with and without SASL', () => {
       await deployment.close();
     });
 
-    it('keep SASL users away from a previous instance without SASL', async () => {
+    it('authorize SASL users for the groups of a previous instance without SASL', async () => {
       const { current } = await startBoth({}, SASL_GATEWAY_SETTINGS);
-      expect(await joinAll(await login('bob', current))).to.deep.equal([
-        'COORDINATOR_LOAD_IN_PROGRESS',
-        'GROUP_AUTHORIZATION_FAILED',
-      ]);
-      expect(JSON.stringify(deployment.log.lines)).to.include('an earlier release without SASL');
+      expect(await joinAll(await login('alice', current))).to.deep.equal([]);
+      expect(await joinAll(await login('bob', current))).to.deep.equal(
+        GROUP_IDS.map(() => 'GROUP_AUTHORIZATION_FAILED'),
+      );
     });
 
     it('authorize the users of a previous instance with SASL', async () => {
@@ -202,7 +201,7 @@ describe('instances with and without SASL', () => {
       for (const instance of Object.values(instances))
         expect(await joinAll(await login('alice', instance))).to.deep.equal([]);
       expect(released.err.join()).not.to.match(/authoriz/i);
-      expect(JSON.stringify(deployment.log.lines)).not.to.match(/earlier release|identifies its/);
+      expect(JSON.stringify(deployment.log.lines)).not.to.match(/identifies its/);
       for (const instance of Object.values(instances)) {
         expect(await joinAll(await login('bob', instance))).to.deep.equal(
           GROUP_IDS.map(() => 'GROUP_AUTHORIZATION_FAILED'),

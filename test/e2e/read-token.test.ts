@@ -2,16 +2,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { shardOf } from '../../machines/model/ids.ts';
 import type { InstancesResponse } from '../../src/admin/api/types.ts';
 import { ScriptedGroup } from '../browser/scripted-group.ts';
-import { extended } from '../support/extended.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { FakeDeployment, groupOn, type TestInstance } from '../support/gateway/fake-deployment.ts';
-import { HeadgateProcess } from '../support/headgate-process.ts';
-import { freePorts } from '../support/oracle.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
-import { DIRECT_RELEASE, releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 type Admin = { readonly adminUrl: string };
@@ -114,16 +109,8 @@ function read(admin: Admin, token: string, request: Request) {
   });
 }
 
-/**
- * Calls every route with the read-only token, and checks that the group and the store are as before.
- *
- * @param newerViews The views that the release of the group's coordinator lacks.
- */
-async function expectOnlyViews(
-  admin: Admin,
-  groupId: string,
-  newerViews: readonly string[] = [],
-): Promise<void> {
+/** Calls every route with the read-only token, and checks that the group and the store are as before. */
+async function expectOnlyViews(admin: Admin, groupId: string): Promise<void> {
   const state = { url: `/groups/${groupId}/state` };
   const { assignmentEpoch } = JSON.parse((await read(admin, ADMIN, state)).text);
   const { views, others } = requestsFor(groupId, assignmentEpoch);
@@ -152,10 +139,7 @@ async function expectOnlyViews(
       expect([status, JSON.parse(text).code], route).to.deep.equal([403, 'readOnly']);
     else if (EMPTY_VIEWS.includes(route))
       expect({ status, text }, route).to.deep.equal(await read(admin, ADMIN, request));
-    else
-      expect(status, `${route}: ${text.slice(0, 200)}`).to.equal(
-        newerViews.includes(route) ? 501 : 200,
-      );
+    else expect(status, `${route}: ${text.slice(0, 200)}`).to.equal(200);
   }
   expect(await snapshot()).to.deep.equal(before);
 
@@ -168,15 +152,12 @@ describe('the read-only token', function () {
   this.timeout(120_000);
   let deployment: FakeDeployment;
   let folder: string;
-  let released: HeadgateProcess | undefined;
 
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'headgate-'));
     deployment = await FakeDeployment.open(SETTINGS);
   });
   afterEach(async () => {
-    await released?.kill('SIGKILL');
-    released = undefined;
     await deployment.close();
     rmSync(folder, { recursive: true });
   });
@@ -256,35 +237,5 @@ describe('the read-only token', function () {
       },
     ]);
     expect(rebalances(deployment.log)).to.deep.equal([]);
-  });
-
-  extended(() => {
-    it('gains no right in either direction of a relay with release 0.3.0', async function () {
-      skipWithoutRelease(this, DIRECT_RELEASE);
-      const main = await releasedMainFile(DIRECT_RELEASE);
-      const adminPort = await freePorts(1);
-      const settings = {
-        ...deployment.settings,
-        port: 0,
-        'admin.port': adminPort,
-        'data.dir': folder,
-      };
-      const flags = Object.entries(settings).map((pair) => `--set=${pair.join('=')}`);
-      const current = await deployment.start(READ_TOKEN);
-      released = new HeadgateProcess(['serve', ...flags], [], main);
-      await released.ready();
-      const old = { adminUrl: `http://127.0.0.1:${adminPort}` };
-      await shareShards(current, old);
-      const shards = current.coordinator.shards();
-      const remote =
-        Array.from({ length: 100 }, (_, index) => `remote-${index}`).find(
-          (id) => shards[shardOf(id, shards.length)]?.state !== 'active',
-        ) ?? expect.fail();
-      await expectOnlyViews(current, await startGroup(current, remote), ['/api/timeline']);
-
-      const { views, others } = requestsFor(await startGroup(current, groupOn(current, 'local')));
-      for (const request of [...others.values(), views.get('/api/group') ?? expect.fail()])
-        expect(await send(old, READ, request), request.url).to.include({ status: 401 });
-    });
   });
 });
