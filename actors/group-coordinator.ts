@@ -1,3 +1,4 @@
+import type { LossOutcome, LossRequest } from '../machines/admin/accept-loss.ts';
 import type { ShardState } from '../machines/charts/shard-machine.ts';
 import type { ProgressQuery } from '../machines/drain/progress.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
@@ -22,6 +23,7 @@ import type {
 } from '../machines/state/commands.ts';
 import type { DecisionContext } from '../machines/state/decision.ts';
 import type { ClosedConnection } from '../machines/takeover/closed-connections.ts';
+import type { Stop } from '../machines/topology/resets.ts';
 import type { MigrationCoordinator } from './migration-coordinator.ts';
 import type { DecisionCause } from './ports.ts';
 
@@ -58,6 +60,15 @@ export interface DrainCoordinator {
   progress(groupId: string, query?: ProgressQuery): Promise<DrainOutcome>;
 }
 
+/** Changes what a group knows about its topics. Each method resolves once the change is durable. */
+export interface KnownTopicsCoordinator {
+  /** Stores the offsets with which a group became empty. Returns NONE or a shard error. */
+  recordStop(groupId: string, stop: Stop): Promise<ErrorName>;
+  /** Stores that a client has set or deleted offsets, if the group is empty. Returns like {@link recordStop}. */
+  recordReset(groupId: string): Promise<ErrorName>;
+  acceptLoss(request: LossRequest): Promise<LossOutcome>;
+}
+
 /**
  * The interface through which request handlers and the admin API reach the groups.
  *
@@ -68,6 +79,7 @@ export interface DrainCoordinator {
 export interface GroupCoordinator {
   readonly migration: MigrationCoordinator;
   readonly drains: DrainCoordinator;
+  readonly knownTopics: KnownTopicsCoordinator;
   heartbeat(request: HeartbeatRequest, client: Client): Promise<HeartbeatResponse>;
   /**
    * Performs a dry run of a join to a new or empty group, and returns the error that it would get.

@@ -186,6 +186,7 @@ export class MigrationRouter implements MigrationCoordinator {
     ) {
       groups.extendSession(sender.groupId, sender.memberId);
       if (!(await env.topics.ensureKnown(requiredTopics(topology)))) return metadataUnavailable();
+      await env.topics.confirmIds?.(view?.group.knownTopics.topics ?? []);
     }
     return this.#send(sender, cause, decide);
   }

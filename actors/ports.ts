@@ -134,6 +134,13 @@ export interface TopicsPort {
    * @returns false if a lookup failed. Such a topic is unknown and must not be treated as missing.
    */
   ensureKnown(names: readonly string[]): Promise<boolean>;
+  /**
+   * Waits a few seconds until each id is either found, or confirmed to be gone (`TopicsView.isGone`).
+   * Absent in standalone mode. Never rejects.
+   */
+  confirmIds?(
+    topics: readonly { readonly name: string; readonly topicId: string }[],
+  ): Promise<void>;
   /** Whether each topic is known to exist or to be missing. Absent if that is always so. */
   isCached?(names: readonly string[]): boolean;
   /**
@@ -225,6 +232,7 @@ export type DecisionCause =
   | 'drain'
   | 'load balancing'
   | 'rebalance requested'
+  | 'loss accepted'
   | 'classic join'
   | 'identity replaced'
   | 'open transaction'

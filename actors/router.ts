@@ -49,9 +49,11 @@ import type {
   DrainCoordinator,
   GroupCoordinator,
   GroupView,
+  KnownTopicsCoordinator,
   ListFilter,
   ShardStatus,
 } from './group-coordinator.ts';
+import { KnownTopicsRouter } from './known-topics-router.ts';
 import type { MigrationCoordinator } from './migration-coordinator.ts';
 import { MigrationRouter } from './migration-router.ts';
 import type { DecisionCause } from './ports.ts';
@@ -72,6 +74,7 @@ export type RouterOptions = Pick<
 export class Router implements GroupCoordinator {
   readonly migration: MigrationCoordinator;
   readonly drains: DrainCoordinator;
+  readonly knownTopics: KnownTopicsCoordinator;
   readonly #shards: ShardRegistry;
   readonly #options: RouterOptions;
 
@@ -79,6 +82,7 @@ export class Router implements GroupCoordinator {
     this.#shards = shards;
     this.#options = options;
     this.drains = new DrainRouter(this, options);
+    this.knownTopics = new KnownTopicsRouter(this);
     this.migration = new MigrationRouter({
       groups: this,
       env: shards.environment,

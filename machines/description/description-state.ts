@@ -16,6 +16,7 @@ import { unreachable } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import { shardOf } from '../model/ids.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { writeGroupMetadata } from '../state/group-metadata.ts';
 
 const NO_EPOCH = -1;
 /** The stored epoch while it is unknown whether the storage plugin holds a description. */
@@ -89,17 +90,9 @@ function writeEpochs(builder: DecisionBuilder, stored: number, failed: number): 
     group.failedDescriptionTopologyEpoch === failed
   )
     return;
-  builder.write({
-    type: 'groupMetadata',
-    groupId: group.groupId,
-    value: {
-      groupEpoch: group.groupEpoch,
-      metadataHash: group.metadataHash,
-      validatedTopologyEpoch: group.validatedTopologyEpoch,
-      lastAssignmentConfigs: group.lastAssignmentConfigs,
-      storedDescriptionTopologyEpoch: stored,
-      failedDescriptionTopologyEpoch: failed,
-    },
+  writeGroupMetadata(builder, {
+    storedDescriptionTopologyEpoch: stored,
+    failedDescriptionTopologyEpoch: failed,
   });
 }
 

@@ -45,7 +45,9 @@ import {
 } from '../state/member-fields.ts';
 import { recordConnection } from '../takeover/closed-connections.ts';
 import { recognizeFalseRemoval } from '../takeover/false-removals.ts';
+import { guardState } from '../topology/guard-state.ts';
 import { guardUpdate } from '../topology/guard-update.ts';
+import { reviewTopics } from '../topology/lost-topics.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { dropInheritedTasks } from '../topology/stale-members.ts';
 import { adoptTopology, refreshTopology, validatedEpoch } from '../topology/topology-refresh.ts';
@@ -108,7 +110,7 @@ export function decideHeartbeat(
  *    or the check of the topology epoch would reject the join, which stops a Java thread.
  * 3. `requestRepetition` or `confirmSuccessor`, depending on the kind of join, keeps a late request
  *    from replacing a member or undoing a topology update.
- * 4. `guardUpdate` is last, because it judges the members and the topology that remain after an undo.
+ * 4. `guardState` and `guardUpdate` are last, because they judge the members and the topology that remain after an undo.
  */
 function decideJoin(
   entry: GroupEntry | undefined,
@@ -147,7 +149,7 @@ function decideJoin(
   if (removal !== undefined) join = { kind: 'new' };
   const returned = returnIfDue(builder, request);
   const undone = removal && returned ? `${returned}; ${removal}` : (returned ?? removal);
-  const refusal = guardUpdate(builder, request, client);
+  const refusal = guardState(builder, request) ?? guardUpdate(builder, request, client);
   if (refusal !== undefined) return refusal;
   const admission = { isNew: false, created, resumed: false, undone };
   switch (join.kind) {
@@ -293,6 +295,7 @@ function updateTopology(
     renewDescription(builder, { topologyChanged: adopted !== undefined, wasEmpty });
   }
   refreshPatterns(builder, request);
+  reviewTopics(builder, request);
   const { metadataHash, reason } = refreshTopology(builder, adopted !== undefined);
   if (reason !== undefined) reasons.push(reason);
   return metadataHash;

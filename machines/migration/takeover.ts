@@ -23,6 +23,7 @@ import type { Topology } from '../model/topology.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { assignmentConfigs } from '../state/group-epoch.ts';
+import { writeGroupMetadata } from '../state/group-metadata.ts';
 import { metadataOf, updateMetadata } from '../state/member-fields.ts';
 import { awaitPatterns, refreshPatterns } from '../topology/patterns.ts';
 import { effectiveTopology } from '../topology/resolve-topology.ts';
@@ -109,7 +110,6 @@ function importGroup(
   refreshPatterns(builder, join);
   const { metadataHash } = refreshTopology(builder, true);
   const {
-    group,
     transient: { configured },
     context,
   } = builder;
@@ -123,17 +123,11 @@ function importGroup(
       `the topology of member "${join.memberId}" is not ready (${configured.problem.detail}). ${SAME_TOPOLOGY_REMEDY}${otherwise}`,
     );
   }
-  builder.write({
-    type: 'groupMetadata',
-    groupId,
-    value: {
-      groupEpoch: generationId,
-      metadataHash,
-      validatedTopologyEpoch: validatedEpoch(configured),
-      lastAssignmentConfigs: assignmentConfigs(context.settings, context.behaviour),
-      storedDescriptionTopologyEpoch: group.storedDescriptionTopologyEpoch,
-      failedDescriptionTopologyEpoch: group.failedDescriptionTopologyEpoch,
-    },
+  writeGroupMetadata(builder, {
+    groupEpoch: generationId,
+    metadataHash,
+    validatedTopologyEpoch: validatedEpoch(configured),
+    lastAssignmentConfigs: assignmentConfigs(context.settings, context.behaviour),
   });
   builder.write({
     type: 'targetMetadata',

@@ -3,6 +3,7 @@
 import { PersistentMap } from '../lib/persistent-map.ts';
 import type { Group, GroupEntry, Holders } from './group.ts';
 import { FIRST_GROUP_EPOCH, NOT_VALIDATED } from './ids.ts';
+import { NO_KNOWN_TOPICS } from './known-topics.ts';
 import type { Member } from './member.ts';
 import { NO_PATTERNS } from './patterns.ts';
 import { NO_HELD_TASKS } from './tasks.ts';
@@ -34,6 +35,8 @@ export function newGroup(groupId: string): Group {
     assignmentTimestampMs: 0,
     topology: undefined,
     otherTopologies: NO_TOPOLOGIES,
+    previousTopology: undefined,
+    knownTopics: NO_KNOWN_TOPICS,
     members: PersistentMap.empty(),
     staticMembers: PersistentMap.empty(),
     processMembers: PersistentMap.empty(),
@@ -112,6 +115,7 @@ export function newTransientState(incarnation: number): GroupTransientState {
     patterns: NO_PATTERNS,
     updates: NO_UPDATES,
     refreshDue: false,
+    formerReaders: undefined,
     endpointEpoch: 0,
     shutdownRequestedBy: undefined,
     connectionLoss: undefined,

@@ -45,10 +45,12 @@ const NO_MEMBERS = PersistentMap.empty<Member>();
  */
 export function growthBytes(before: GroupEntry = NO_ENTRY, after: GroupEntry = NO_ENTRY): number {
   const reports = mapGrowth(before.transient.members, after.transient.members, reportedBytes);
-  return storedGrowthBytes(before, after) + reports;
+  const hasSameTopics = before.group?.knownTopics === after.group?.knownTopics;
+  const topics = hasSameTopics ? 0 : knownTopicsBytes(after) - knownTopicsBytes(before);
+  return storedGrowthBytes(before, after) + reports + topics;
 }
 
-/** The part of {@link growthBytes} that is not due to offset reports. */
+/** The part of {@link growthBytes} that may be refused. Offset reports and known topics never are. */
 export function storedGrowthBytes(
   before: GroupEntry = NO_ENTRY,
   after: GroupEntry = NO_ENTRY,
@@ -67,6 +69,11 @@ export function storedGrowthBytes(
   if (oldTopology !== newTopology) bytes += topologyBytes(newTopology) - topologyBytes(oldTopology);
   if (before.group?.otherTopologies !== after.group?.otherTopologies)
     bytes += otherTopologiesBytes(after) - otherTopologiesBytes(before);
+  const [oldPrevious, newPrevious] = [
+    before.group?.previousTopology,
+    after.group?.previousTopology,
+  ];
+  if (oldPrevious !== newPrevious) bytes += plainBytes(newPrevious) - plainBytes(oldPrevious);
   if (oldTopology !== newTopology || oldTasks !== newTasks) {
     bytes += newTasks * bytesPerTask(newTopology) - oldTasks * bytesPerTask(oldTopology);
   }
@@ -160,6 +167,11 @@ function topologyBytes(topology: Topology | undefined): number {
 
 function otherTopologiesBytes({ group }: GroupEntry): number {
   return group?.otherTopologies.reduce((sum, other) => sum + topologyBytes(other), 0) ?? 0;
+}
+
+function knownTopicsBytes({ group }: GroupEntry): number {
+  const { topics = [], offsetsAtStop } = group?.knownTopics ?? {};
+  return [...topics, ...(offsetsAtStop ?? [])].reduce((sum, entry) => sum + plainBytes(entry), 0);
 }
 
 function plainBytes(value: unknown): number {

@@ -1,5 +1,6 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { DrainDeparture, DrainMark } from './drain.ts';
+import type { KnownTopics } from './known-topics.ts';
 import type { Member } from './member.ts';
 import type { Migration } from './migration.ts';
 import type { TasksByRole } from './tasks.ts';
@@ -37,6 +38,9 @@ export type Group = {
   readonly topology: Topology | undefined;
   /** Earlier topologies that members may still run, and withdrawn ones, which have higher epochs. */
   readonly otherTopologies: readonly Topology[];
+  /** The topology that the current one has replaced. Only a gateway stores it, to allow a rollback. */
+  readonly previousTopology: Topology | undefined;
+  readonly knownTopics: KnownTopics;
   readonly members: PersistentMap<Member>;
   /** Instance id to member id. */
   readonly staticMembers: PersistentMap<string>;

@@ -48,6 +48,8 @@ export type Behaviour = {
    * Setting: `empty.group.adopts.topology`.
    */
   readonly emptyGroupAdoptsTopology: boolean;
+  /** Stop a group that has lost a topic, and refuse a topology that would lose state. Needs a gateway. */
+  readonly guardsState: boolean;
   /** Run all structural checks on a topology up front, instead of only the essential ones. */
   readonly validateWholeTopology: boolean;
   /**
@@ -144,6 +146,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     resolveSourceTopicRegex: switches.resolveSourceTopicRegex ?? kip,
     topologyUpdates: kip,
     emptyGroupAdoptsTopology: switches.emptyGroupAdoptsTopology ?? kip,
+    guardsState: kip,
     validateWholeTopology: kip,
     fixedCountsPerCopartitionGroup: kip,
     rejectOverlappingTasks: kip,

@@ -14,4 +14,9 @@ export const UNKNOWN_TOPIC_ID = 'A'.repeat(22);
 /** An immutable snapshot of the cluster's topic metadata. */
 export interface TopicsView {
   topic(name: string): TopicMetadata | undefined;
+  /**
+   * Whether the brokers have confirmed that the topic no longer has this id. A single report is not
+   * enough, because a broker's metadata can be stale. Absent in standalone mode.
+   */
+  isGone?(name: string, topicId: string): boolean;
 }

@@ -47,6 +47,8 @@ export type TopologyProblem = {
     | 'MISSING_INTERNAL_TOPICS';
   /** Sent as the status detail. */
   readonly detail: string;
+  /** Set if the cause is a lost topic, for which the protocol has no status of its own. */
+  readonly isLoss?: true;
 };
 
 /** An internal topic to create. A `replicationFactor` of -1 selects the broker's default. */

@@ -332,6 +332,8 @@ export type GroupTransientState = {
   readonly updates: TopologyUpdates;
   /** Whether `configured` must be computed again, because topics may have changed. */
   readonly refreshDue: boolean;
+  /** By member id, the inputs that were created again while that member had their tasks. See `lost-topics.ts`. */
+  readonly formerReaders: PersistentMap<readonly string[]> | undefined;
   /** The EndpointInformationEpoch sent in heartbeat responses. */
   readonly endpointEpoch: number;
   /** The first member that requested an application shutdown. */

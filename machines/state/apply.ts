@@ -4,6 +4,7 @@ import { copyEntry, copyGroup, copyMember, withoutBorrowerMark } from '../model/
 import { NO_TOPOLOGIES, newGroup, newMember } from '../model/empty.ts';
 import { invariant, unreachable } from '../model/errors.ts';
 import type { CommittedOffset, Group, GroupEntry, Offsets } from '../model/group.ts';
+import { NO_KNOWN_TOPICS } from '../model/known-topics.ts';
 import type { Member } from '../model/member.ts';
 import { NO_HELD_TASKS } from '../model/tasks.ts';
 import { updateHolders } from './holders.ts';
@@ -86,6 +87,7 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
       return copyGroup(group, {
         topology: record.value ?? undefined,
         otherTopologies: record.others ?? NO_TOPOLOGIES,
+        previousTopology: record.previous,
       });
     case 'migration': {
       const { migration: _, ...rest } = group;
@@ -101,7 +103,7 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
 }
 
 function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group | undefined {
-  if (value !== null) return copyGroup(group, value);
+  if (value !== null) return copyGroup(group, { knownTopics: NO_KNOWN_TOPICS, ...value });
   invariant(group.members.size === 0, 'members must be deleted before their group');
   invariant(
     group.assignmentEpoch === DELETED_EPOCH,

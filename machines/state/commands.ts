@@ -1,6 +1,7 @@
 /** The requests and responses of the coordinator core, independent of their wire encoding. */
 
 import type { ErrorName } from '../model/errors.ts';
+import type { JoinEvidence } from '../model/known-topics.ts';
 import type { DirectFields, Endpoint } from '../model/member.ts';
 import type { PatternSearch } from '../model/patterns.ts';
 import type { TaskIds, TaskList, TaskOffset } from '../model/tasks.ts';
@@ -52,6 +53,8 @@ export type HeartbeatRequest = {
   readonly waitedMs?: number;
   /** The group's classic members whose connections have closed. The gateway adds it to a join. */
   readonly disconnectedMemberIds?: readonly string[];
+  /** The gateway adds it to a join. */
+  readonly evidence?: JoinEvidence;
 };
 
 export type StatusName =
@@ -93,6 +96,8 @@ export type HeartbeatResponse = {
   readonly topologyDescriptionRequired: boolean;
   /** The internal topics that the sender's topology update waits for. This field is not sent. */
   readonly missingTopicsOfUpdate?: readonly CreatableTopic[];
+  /** Set if the error message names topics of the stored topology. This field is not sent. */
+  readonly namesStoredTopics?: true;
 };
 
 /** One group in a StreamsGroupDescribe response. */

@@ -7,6 +7,7 @@ import type { GroupSettings } from '../model/settings.ts';
 import type { KeyValue } from '../model/topology.ts';
 import { RACK_AWARE_TAGS_KEY, storedTags } from './client-tags.ts';
 import type { DecisionBuilder } from './decision-builder.ts';
+import { writeGroupMetadata } from './group-metadata.ts';
 import { sameKeyValues } from './member-fields.ts';
 
 const STANDBY_KEY = 'num.standby.replicas';
@@ -85,19 +86,7 @@ export function bumpGroupEpoch(
 ): void {
   const { group } = builder;
   if (group.groupEpoch >= MAX_EPOCH) throw new ApiError('COORDINATOR_NOT_AVAILABLE', null);
-  const groupEpoch = group.groupEpoch + 1;
-  builder.write({
-    type: 'groupMetadata',
-    groupId: group.groupId,
-    value: {
-      groupEpoch,
-      metadataHash: values.metadataHash ?? group.metadataHash,
-      validatedTopologyEpoch: values.validatedTopologyEpoch ?? group.validatedTopologyEpoch,
-      lastAssignmentConfigs: values.lastAssignmentConfigs ?? group.lastAssignmentConfigs,
-      storedDescriptionTopologyEpoch: group.storedDescriptionTopologyEpoch,
-      failedDescriptionTopologyEpoch: group.failedDescriptionTopologyEpoch,
-    },
-  });
+  writeGroupMetadata(builder, { ...values, groupEpoch: group.groupEpoch + 1 });
   builder.explainEpoch(reasons);
 }
 

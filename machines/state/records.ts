@@ -1,5 +1,6 @@
 import type { DrainMark } from '../model/drain.ts';
 import type { CommittedOffset } from '../model/group.ts';
+import type { KnownTopics } from '../model/known-topics.ts';
 import type { CurrentAssignment, MemberMetadata } from '../model/member.ts';
 import type { ClassicMember, Migration } from '../model/migration.ts';
 import type { TasksByRole } from '../model/tasks.ts';
@@ -33,6 +34,8 @@ export type GroupMetadataRecord = {
     readonly lastAssignmentConfigs: readonly KeyValue[];
     readonly storedDescriptionTopologyEpoch: number;
     readonly failedDescriptionTopologyEpoch: number;
+    /** Stored in a tagged field, which a release that does not maintain it drops with its first change. */
+    readonly knownTopics?: KnownTopics;
   } | null;
 };
 
@@ -80,6 +83,8 @@ export type TopologyRecord = {
   readonly value: Topology | null;
   /** The group's other topologies, if it has any. Headgate stores them in a tagged field. */
   readonly others?: readonly Topology[];
+  /** The topology that `value` has replaced, in another tagged field. */
+  readonly previous?: Topology;
 };
 
 /** Kafka record type 1. */

@@ -16,6 +16,9 @@ export const STOP_ALL = 'stop all instances';
 export const STOP_INPUT_FIRST =
   'stop the input, wait until "headgate groups lag" says that the application is idle, and stop all instances';
 
+export const RESTORE_NAME =
+  'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. The stores of suppress, of a foreign-key join, and of a left or outer join of streams cannot get theirs, so keep the position of such an operator. If it is a new store, give it a new explicit name.';
+
 /** Its texts name only topics of the new topology, whose sender may not be allowed to know others. */
 export type Conflict = {
   readonly problem: string;
@@ -45,8 +48,8 @@ type Comparison = {
 export function findConflict(running: Topology, next: Topology): Conflict | undefined {
   const comparison = compare(running, next);
   return (
-    findShiftedChangelog(comparison) ??
-    findDroppedRepartition(comparison) ??
+    findShiftedChangelog(running, next) ??
+    findDroppedRepartition(running, next) ??
     findChangedUse(comparison) ??
     findUnreadRepartition(comparison) ??
     findPatternOverlap(comparison)
@@ -71,23 +74,46 @@ function compare(running: Topology, next: Topology): Comparison {
   };
 }
 
-function findShiftedChangelog({ gained, lost, before, after }: Comparison): Conflict | undefined {
-  const stems = new Set(unknownNames(lost, after, 'changelog').map(withoutIndex));
-  const name = unknownNames(gained, before, 'changelog').find((gain) =>
-    stems.has(withoutIndex(gain)),
-  );
+/** Returns the changelogs that only one topology has, if the other has one that differs only in its index. */
+export function shiftedChangelogs(
+  running: Topology,
+  next: Topology,
+): { readonly dropped: readonly string[]; readonly added: readonly string[] } {
+  const dropped = namesOnlyIn(running, next, 'changelog');
+  const added = namesOnlyIn(next, running, 'changelog');
+  const resembling = (names: readonly string[], others: readonly string[]): readonly string[] => {
+    const stems = new Set(others.map(withoutIndex));
+    return names.filter((name) => stems.has(withoutIndex(name)));
+  };
+  return { dropped: resembling(dropped, added), added: resembling(added, dropped) };
+}
+
+export function droppedRepartitionTopics(running: Topology, next: Topology): readonly string[] {
+  return namesOnlyIn(running, next, 'repartition source', 'repartition sink');
+}
+
+/** Returns the names that have one of the roles in `topology`, and no role in `other`. */
+function namesOnlyIn(
+  topology: Topology,
+  other: Topology,
+  ...roles: readonly Role[]
+): readonly string[] {
+  const known = namesOf(other);
+  return [...namesOf(topology, ...roles)].filter((name) => !known.has(name));
+}
+
+function findShiftedChangelog(running: Topology, next: Topology): Conflict | undefined {
+  const [name] = shiftedChangelogs(running, next).added;
   if (name === undefined) return undefined;
   return {
     problem: `the generated name of changelog topic ${quote(name)} has shifted, so its store would start empty`,
-    remedy:
-      'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. The stores of suppress, of a foreign-key join, and of a left or outer join of streams cannot get theirs, so keep the position of such an operator. If it is a new store, give it a new explicit name.',
+    remedy: RESTORE_NAME,
     fullStop: undefined,
   };
 }
 
-function findDroppedRepartition({ lost, after }: Comparison): Conflict | undefined {
-  const dropped = unknownNames(lost, after, 'repartition source', 'repartition sink');
-  if (dropped.length === 0) return undefined;
+function findDroppedRepartition(running: Topology, next: Topology): Conflict | undefined {
+  if (droppedRepartitionTopics(running, next).length === 0) return undefined;
   return {
     problem:
       'it drops a repartition topic, so running members would write records that nobody reads',

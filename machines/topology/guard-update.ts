@@ -20,7 +20,7 @@ import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;
 
-/** After a full stop nothing is refused, and a generated name may have passed to another store. */
+/** After a full stop less is refused, so a store can lose its name unnoticed. */
 export const KEEP_NAMES = 'Before a full stop, make sure that every store keeps its name.';
 
 type Update = { readonly current: Topology; readonly next: Topology };

@@ -5,6 +5,8 @@ import type { Group } from '../model/group.ts';
 import { NO_PATTERNS } from '../model/patterns.ts';
 import type { Topology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { guardsState, lastReadyTopology } from './known-topics.ts';
+import { sameTopology } from './topology.ts';
 import { fitsInRecord } from './topology-size.ts';
 
 const OTHER_TOPOLOGIES_MAX = 4;
@@ -57,8 +59,25 @@ export function writeTopologies(
     if (others.length < OTHER_TOPOLOGIES_MAX && fitsInRecord([value, ...others, other]))
       others.push(other);
   }
-  const { groupId } = builder.group;
-  builder.write({ type: 'topology', groupId, value, ...(others.length > 0 && { others }) });
+  const previous = previousTopology(builder, value);
+  builder.write({
+    type: 'topology',
+    groupId: builder.group.groupId,
+    value,
+    ...(others.length > 0 && { others }),
+    ...(previous && fitsInRecord([value, ...others, previous]) && { previous }),
+  });
+}
+
+/** Returns the topology to which a rollback from `next` would lead. A new epoch alone does not change it. */
+function previousTopology(
+  { group, context }: DecisionBuilder,
+  next: Topology,
+): Topology | undefined {
+  const replaced = guardsState(context) ? lastReadyTopology(group) : undefined;
+  const isSame =
+    replaced && sameTopology({ ...replaced, epoch: next.epoch }, next, context.behaviour);
+  return isSame ? group.previousTopology : replaced;
 }
 
 /**

@@ -17,6 +17,8 @@ import {
 import { warnOfDoubts } from './doubtful-changes.ts';
 import { epochError } from './epoch-errors.ts';
 import { configureTopology, topicsHash } from './internal-topics.ts';
+import { guardsState, rememberTopics } from './known-topics.ts';
+import { findLossProblem } from './lost-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
 import {
   discardDerivedState,
@@ -111,10 +113,22 @@ export function refreshTopology(
   }
   const { effective, patterns } = reapplyMatches(builder, topology);
   const metadataHash = topicsHash(effective, context.topics);
-  const isSame = before?.topologyEpoch === topology.epoch && before.metadataHash === metadataHash;
-  const beforeLimitCheck = isSame
-    ? before
-    : configureTopology(effective, context.topics, context.behaviour, patterns);
+  const base = { topologyEpoch: topology.epoch, metadataHash };
+  const loss = guardsState(context) ? findLossProblem(group, topology, context) : undefined;
+  const isSame =
+    before?.topologyEpoch === topology.epoch &&
+    before.metadataHash === metadataHash &&
+    !before.problem?.isLoss;
+  // Without missing topics in the result, a lost topic is not created again.
+  const stopped: ConfiguredTopology | undefined = loss && {
+    ...base,
+    problem: loss,
+    subtopologies: [],
+    missingInternalTopics: [],
+  };
+  const beforeLimitCheck =
+    stopped ??
+    (isSame ? before : configureTopology(effective, context.topics, context.behaviour, patterns));
   const wasReady = group.validatedTopologyEpoch === topology.epoch;
   // Lowering the task limit does not stop a ready group, unless its task count may have grown.
   const mayHaveGrown =
@@ -126,6 +140,7 @@ export function refreshTopology(
     ? beforeLimitCheck
     : limitTasks(beforeLimitCheck, isNew, context.limits);
   builder.updateTransient({ configured, refreshDue: false });
+  if (configured.problem === undefined && guardsState(context)) rememberTopics(builder, topology);
   if (metadataHash === group.metadataHash) return { metadataHash, reason: undefined };
   if (configured.problem === undefined && configured.toleratedMismatch !== undefined)
     builder.explain(`${configured.toleratedMismatch}. A join of these topics can miss matches`);

@@ -1,4 +1,5 @@
 import { createServer } from 'node:net';
+import { quoteForShell } from '../../machines/lib/quote-for-shell.ts';
 import type { Config } from '../config/config.ts';
 import { type SettingName, settingsByName } from '../config/definitions.ts';
 import { isSecret } from '../config/parse-entry.ts';
@@ -6,7 +7,7 @@ import { escapeLine } from '../lib/escape.ts';
 import type { HostPort } from '../lib/host-port.ts';
 import { CommandError, type CommandIo } from './command-io.ts';
 import type { ConfigFlags } from './load-config.ts';
-import { isNpmStart, quoteForShell, serveCommand } from './shell-command.ts';
+import { isNpmStart, serveCommand } from './shell-command.ts';
 
 type Environment = CommandIo['environment'];
 

@@ -1,6 +1,7 @@
 /** Spells the commands in hints so that they work in the shell that started this process. */
 
 import { basename, delimiter, dirname } from 'node:path';
+import { quoteForShell } from '../../machines/lib/quote-for-shell.ts';
 import type { CommandIo } from './command-io.ts';
 
 type Environment = CommandIo['environment'];
@@ -27,8 +28,4 @@ export function programCommand(environment: Environment): string {
 
 export function serveCommand(environment: Environment): string {
   return isNpmStart(environment) ? 'npm start --' : `${programCommand(environment)} serve`;
-}
-
-export function quoteForShell(word: string): string {
-  return /^[\w./:,=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
 }

@@ -2,15 +2,13 @@
 
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import type { Subtopology, TopicInfo } from '../../machines/model/topology.ts';
+import { keepsLess } from '../../machines/topology/changelog-demands.ts';
 import {
   type ConfigsByTopic,
   type FetchedTopicConfigs,
   REPLICATION_FACTOR,
 } from '../client/fetch-topic-configs.ts';
 import { topicConfigs } from './topic-configs.ts';
-
-/** By default, a window store asks for this much more retention than its windows need. */
-const WINDOW_MARGIN_MS = 86_400_000;
 
 export type TopicConfigReader = (wanted: ConfigsByTopic) => Promise<FetchedTopicConfigs>;
 
@@ -53,8 +51,9 @@ export async function checkInternalTopics(
 export function mismatchText(mismatch: ConfigMismatch): string {
   const { topic, config, expected, actual } = mismatch;
   const text = `Internal topic ${topic} has ${config}=${actual}, but the topology expects ${expected}.`;
+  const cause = config === 'min.compaction.lag.ms' ? 'compaction' : 'retention';
   return losesState(mismatch)
-    ? `${text} State can be lost when retention deletes its records.`
+    ? `${text} State can be lost when ${cause} deletes its records.`
     : text;
 }
 
@@ -71,14 +70,10 @@ export function isUnsafe(
   );
 }
 
-/** Whether retention can delete changelog records that a restoration needs. */
+/** Whether retention or compaction can remove changelog records that a restoration needs. */
 export function losesState({ config, expected, actual }: ConfigMismatch): boolean {
-  if (config === 'cleanup.policy') return actual.includes('delete') && !expected.includes('delete');
-  // A repartition topic expects -1, so only the changelog of a window store can match.
-  const actualMs = Number(actual);
-  return (
-    config === 'retention.ms' && actualMs >= 0 && actualMs < Number(expected) - WINDOW_MARGIN_MS
-  );
+  // A repartition topic expects an unlimited retention, but holds no state.
+  return !(config === 'retention.ms' && expected === '-1') && keepsLess(config, actual, expected);
 }
 
 function requestedConfigs(subtopologies: readonly SubtopologyTopics[]): ConfigsByTopic {

@@ -1,6 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
-import type { TopicMetadata, TopicsView } from '../../machines/model/topics.ts';
+import {
+  type TopicMetadata,
+  type TopicsView,
+  UNKNOWN_TOPIC_ID,
+} from '../../machines/model/topics.ts';
 
 /** One topic in a metadata response. */
 export type TopicSnapshot = {
@@ -18,18 +22,25 @@ type Report = {
   readonly atMs: number;
 };
 
+/** Several groups can have stored different former ids of one topic. */
+const GONE_IDS_MAX = 8;
+
 /**
  * Holds upstream topic metadata and decides which reports to accept.
  *
  * New topics and partitions take effect immediately. A loss, which is a deletion, a lower partition
  * count or a new topic id, must be confirmed after a delay, by another broker if one responds.
- * Otherwise one lagging broker could make a group lose its tasks.
+ * Otherwise one lagging broker could make a group lose its tasks. After a restart or a failover, the
+ * cache has no earlier report to compare with, so a group names the ids that it {@link expect}s.
  */
 export class TopicMetadataCache {
   readonly #confirmationDelayMs: number;
   /** Null marks a topic that is known not to exist. */
   #topics = PersistentMap.empty<TopicMetadata | null>();
   readonly #unconfirmed = new Map<string, Report>();
+  /** The stored ids that are neither found nor confirmed to be gone, by topic. */
+  readonly #expectedIds = new Map<string, ReadonlySet<string>>();
+  #goneIds = PersistentMap.empty<readonly string[]>();
   readonly #forbidden = new Set<string>();
   #view: TopicsView | undefined;
 
@@ -40,8 +51,11 @@ export class TopicMetadataCache {
   /** Returns an immutable view, which is the same object until the metadata changes. */
   view(): TopicsView {
     if (this.#view === undefined) {
-      const topics = this.#topics;
-      this.#view = { topic: (name) => topics.get(name) ?? undefined };
+      const [topics, goneIds] = [this.#topics, this.#goneIds];
+      this.#view = {
+        topic: (name) => topics.get(name) ?? undefined,
+        isGone: (name, topicId) => goneIds.get(name)?.includes(topicId) ?? false,
+      };
     }
     return this.#view;
   }
@@ -61,6 +75,11 @@ export class TopicMetadataCache {
 
   isUnconfirmed(name: string): boolean {
     return this.#unconfirmed.has(name);
+  }
+
+  /** Treats a later report without this id as a loss, which must be confirmed. */
+  expect(name: string, topicId: string): void {
+    this.#expectedIds.set(name, new Set(this.#expectedIds.get(name)).add(topicId));
   }
 
   /** The broker that reported the oldest unconfirmed loss. The next fetch should avoid it. */
@@ -83,7 +102,10 @@ export class TopicMetadataCache {
     }
     const before = this.#topics.get(name) ?? null;
     const after = metadata === 'missing' ? null : metadata;
-    if (isLoss(before, after)) {
+    const goneIds = [before?.topicId ?? [], ...(this.#expectedIds.get(name) ?? [])]
+      .flat()
+      .filter((id) => isGone(id, after));
+    if (isLoss(before, after) || goneIds.length > 0) {
       const first = this.#unconfirmed.get(name);
       if (first === undefined || !isDeepStrictEqual(first.metadata, after)) {
         this.#unconfirmed.set(name, { metadata: after, source, atMs: nowMs });
@@ -93,6 +115,13 @@ export class TopicMetadataCache {
       if (!mayConfirm || nowMs - first.atMs < this.#confirmationDelayMs) return false;
     }
     this.#unconfirmed.delete(name);
+    this.#expectedIds.delete(name);
+    if (goneIds.length > 0) {
+      const all = new Set([...(this.#goneIds.get(name) ?? []), ...goneIds]);
+      const latest = [...all].filter((id) => id !== after?.topicId).slice(-GONE_IDS_MAX);
+      this.#goneIds = this.#goneIds.set(name, latest);
+      this.#view = undefined;
+    }
     const hasChanged = !isDeepStrictEqual(before, after);
     // An equal value stays in place, so that views share it.
     if (hasChanged || !this.#topics.has(name)) this.#topics = this.#topics.set(name, after);
@@ -103,10 +132,17 @@ export class TopicMetadataCache {
   delete(name: string): void {
     this.#unconfirmed.delete(name);
     this.#forbidden.delete(name);
+    this.#expectedIds.delete(name);
     if (!this.#topics.has(name)) return;
+    this.#goneIds = this.#goneIds.delete(name);
     this.#topics = this.#topics.delete(name);
     this.#view = undefined;
   }
+}
+
+/** A broker or a proxy that reports no ids says nothing about a topic that exists. */
+function isGone(topicId: string, after: TopicMetadata | null): boolean {
+  return after === null || (after.topicId !== topicId && after.topicId !== UNKNOWN_TOPIC_ID);
 }
 
 function isLoss(before: TopicMetadata | null, after: TopicMetadata | null): boolean {

@@ -2,7 +2,9 @@ import type { Clock, Log, TopicList, TopicsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
+import type { KnownTopic } from '../../machines/model/known-topics.ts';
 import type { TopicsView } from '../../machines/model/topics.ts';
+import { conditionOf } from '../../machines/topology/known-topics.ts';
 import type { UpstreamConfig } from '../config/config.ts';
 import { sleep } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
@@ -138,6 +140,13 @@ export class UpstreamTopics implements TopicsPort {
       }
     }
     return this.isResolved(names);
+  }
+
+  async confirmIds(topics: readonly Pick<KnownTopic, 'name' | 'topicId'>[]): Promise<void> {
+    const doubted = topics.filter((topic) => conditionOf(topic, this.view()) === 'unconfirmed');
+    if (doubted.length === 0) return;
+    for (const { name, topicId } of doubted) this.cache.expect(name, topicId);
+    await this.ensureCurrent(doubted.map(({ name }) => name));
   }
 
   /** Names the missing permission if the latest fetch of any of these topics was denied. */

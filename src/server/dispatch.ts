@@ -1,4 +1,5 @@
 import type { Log } from '../../actors/ports.ts';
+import type { JoinEvidence } from '../../machines/model/known-topics.ts';
 import { systemClock } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { Session } from '../security/session.ts';
@@ -79,6 +80,7 @@ export type IncomingRequest = {
     /** How long the gateway took to join the upstream group (see docs/internals/gateway.md#placeholders). */
     readonly waitedMs: number;
     readonly disconnectedMemberIds: readonly string[];
+    readonly evidence: JoinEvidence;
   };
   /**
    * Present on a join. Tells the operator why it is being refused, where the response cannot. A

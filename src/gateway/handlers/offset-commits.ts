@@ -119,8 +119,15 @@ export class OffsetCommits {
       error === 'NONE'
         ? await this.commit(name, request, body, releaseNext)
         : forAllPartitions(body.topics, errorCode(error));
+    const isReset =
+      name === 'OffsetCommit' && state === 'Empty' && codes.flat().includes(ERROR_CODES.NONE);
+    // The client repeats a reset that could not be recorded.
+    const recording = isReset && (await coordinator().knownTopics.recordReset(body.groupId));
+    const merged = recording
+      ? mergeErrors(codes, forAllPartitions(body.topics, errorCode(recording)))
+      : codes;
     const throttleTimeMs = forwarder.throttleTimeMs(request);
-    return reply(name, request, { ...buildResponse(body.topics, codes), throttleTimeMs });
+    return reply(name, request, { ...buildResponse(body.topics, merged), throttleTimeMs });
   }
 
   private async commit(

@@ -29,6 +29,8 @@ const MISMATCH_ERRORS: readonly HeartbeatResponse['error'][] = [
 const HIDDEN_DETAIL = "The details require the DESCRIBE permission on all of the group's topics";
 
 const namesSources = ({ status }: Status) => SOURCE_STATUSES.includes(status);
+const isMismatchError = ({ error, namesStoredTopics }: HeartbeatResponse): boolean =>
+  namesStoredTopics === true || MISMATCH_ERRORS.includes(error);
 const isStale = ({ statuses }: HeartbeatResponse) =>
   statuses.some(({ status }) => status === 'STALE_TOPOLOGY');
 
@@ -54,7 +56,7 @@ export function mayNameTopics(result: HeartbeatResponse): boolean {
     (result.partitionsByUserEndpoint?.length ?? 0) > 0 ||
     result.statuses.some(namesSources) ||
     isStale(result) ||
-    MISMATCH_ERRORS.includes(result.error)
+    isMismatchError(result)
   );
 }
 
@@ -65,7 +67,7 @@ export async function hideTopics(
   dependencies: Dependencies,
 ): Promise<HeartbeatResponse> {
   const filtered = await filterEndpoints(result, request, incoming, dependencies);
-  const isMismatch = request.topology !== null && MISMATCH_ERRORS.includes(result.error);
+  const isMismatch = request.topology !== null && isMismatchError(result);
   if (!isMismatch && result.statuses.length === 0) return filtered;
   const view = dependencies.coordinator.view(request.groupId);
   const stored = view?.group.topology;

@@ -9,13 +9,13 @@ import type { ActiveTaskIds, TaskIds } from '../../../machines/model/tasks.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
 import type {
   CurrentAssignmentRecord,
-  GroupMetadataRecord,
   GroupRecord,
   OffsetCommitRecord,
 } from '../../../machines/state/records.ts';
 import { hasBorrowerMark, withBorrowerMark } from '../direct-mode.ts';
 import { Reader } from '../reader.ts';
 import { WireError } from '../wire-error.ts';
+import { decodeGroupMetadata, encodeGroupMetadata } from './group-metadata-record.ts';
 import {
   decodeRecordKey,
   decodeRecordValue,
@@ -133,7 +133,7 @@ function encodeValue(record: GroupRecord): Buffer | null {
     case 'currentAssignment':
       return record.value && encodeCurrentAssignment(record.value);
     case 'topology':
-      return record.value && encodeTopologies(record.value, record.others);
+      return record.value && encodeTopologies(record.value, record.others, record.previous);
     case 'migration':
       return record.value && encodeMigration(record.value);
     case 'classicMember':
@@ -147,17 +147,6 @@ function encodeValue(record: GroupRecord): Buffer | null {
     default:
       return unreachable(record);
   }
-}
-
-function encodeGroupMetadata(value: NonNullable<GroupMetadataRecord['value']>): Buffer {
-  return encodeRecordValue('StreamsGroupMetadata', VALUE_VERSION, {
-    epoch: value.groupEpoch,
-    metadataHash: value.metadataHash,
-    validatedTopologyEpoch: value.validatedTopologyEpoch,
-    lastAssignmentConfigs: value.lastAssignmentConfigs,
-    storedDescriptionTopologyEpoch: value.storedDescriptionTopologyEpoch,
-    failedDescriptionTopologyEpoch: value.failedDescriptionTopologyEpoch,
-  });
 }
 
 function encodeCurrentAssignment(value: NonNullable<CurrentAssignmentRecord['value']>): Buffer {
@@ -325,15 +314,6 @@ function decodeOffset(bytes: Buffer): OffsetCommitRecord['value'] {
     commitTimestampMs: toTimestampMs(value.commitTimestamp, 'commitTimestamp'),
     expireTimestampMs: toTimestampMs(value.expireTimestamp, 'expireTimestamp'),
     topicId: value.topicId,
-  };
-}
-
-function decodeGroupMetadata(bytes: Buffer): GroupMetadataRecord['value'] {
-  const { epoch, ...rest } = decodeRecordValue('StreamsGroupMetadata', new Reader(bytes)).value;
-  return {
-    groupEpoch: epoch,
-    ...rest,
-    lastAssignmentConfigs: sortByKey(rest.lastAssignmentConfigs ?? []),
   };
 }
 

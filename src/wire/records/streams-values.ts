@@ -1,23 +1,37 @@
 /** Value schemas of the streams group records in `__consumer_offsets` (KIP-1071). */
 
-import { array, i8, i16, i32, i64, message, str, struct, u16 } from '../schema.ts';
+import { array, bool, i8, i16, i32, i64, message, str, struct, u16, uuid } from '../schema.ts';
 
 const lastAssignmentConfig = struct({
   key: str,
   value: str,
 });
 
+const groupMetadataFields = {
+  epoch: i32,
+  metadataHash: i64,
+  validatedTopologyEpoch: i32.default(-1).tagged(0),
+  lastAssignmentConfigs: array(lastAssignmentConfig).orNull().tagged(1),
+  storedDescriptionTopologyEpoch: i32.default(-1).tagged(2),
+  failedDescriptionTopologyEpoch: i32.default(-1).tagged(3),
+};
+
 /** Record type 17. */
 export const streamsGroupMetadataValue = message(
   { versions: [0, 0], flexibleSince: 0 },
-  {
-    epoch: i32,
-    metadataHash: i64,
-    validatedTopologyEpoch: i32.default(-1).tagged(0),
-    lastAssignmentConfigs: array(lastAssignmentConfig).orNull().tagged(1),
-    storedDescriptionTopologyEpoch: i32.default(-1).tagged(2),
-    failedDescriptionTopologyEpoch: i32.default(-1).tagged(3),
-  },
+  groupMetadataFields,
+);
+
+const knownTopics = struct({
+  topics: array(struct({ name: str, topicId: uuid, isLost: bool, acceptedUntilTimestamp: i64 })),
+  offsetsAtStop: array(struct({ name: str, topicId: uuid, digest: i64 })).nullable(),
+  isReset: bool,
+});
+
+/** Record type 17 with Headgate's tagged field, which Kafka skips. */
+export const storedGroupMetadataValue = message(
+  { versions: [0, 0], flexibleSince: 0 },
+  { ...groupMetadataFields, knownTopics: knownTopics.nullable().tagged(10_000) },
 );
 
 const endpoint = struct({
@@ -138,5 +152,9 @@ export const streamsGroupTopologyValue = message(
 /** Record type 23 with Headgate's tagged field, which Kafka and releases up to 0.4.0 skip. */
 export const storedTopologyValue = message(
   { versions: [0, 0], flexibleSince: 0 },
-  { ...topologyFields, others: array(struct(topologyFields)).tagged(10_000) },
+  {
+    ...topologyFields,
+    others: array(struct(topologyFields)).tagged(10_000),
+    previous: struct(topologyFields).nullable().tagged(10_001),
+  },
 );

@@ -17,6 +17,7 @@ const TOPICS: Partial<UpstreamTopics> = {
   ensureCurrent: async () => true,
   isCached: () => true,
   authorizationFailure: () => undefined,
+  confirmIds: async () => {},
   refineError: (_topic, error) => error,
 };
 
@@ -54,7 +55,12 @@ export function gatewayStages(instance: SimulatedInstance): Stages {
     loans: directMode.loans,
     log,
   };
-  const heartbeatGuard = new HeartbeatGuard({ ...deps, ownership: instance.groups, config });
+  const heartbeatGuard = new HeartbeatGuard({
+    ...deps,
+    stateEvidence: { forJoin: async () => ({}) },
+    ownership: instance.groups,
+    config,
+  });
   harness.shards.watch(heartbeatGuard);
   return {
     migration: migrationStage(deps),

@@ -1,0 +1,42 @@
+import {
+  decideAcceptLoss,
+  type LossOutcome,
+  type LossRequest,
+} from '../machines/admin/accept-loss.ts';
+import { ApiError, type ErrorName } from '../machines/model/errors.ts';
+import { decideReset, decideStop, type Stop } from '../machines/topology/resets.ts';
+import type { KnownTopicsCoordinator } from './group-coordinator.ts';
+import type { Router } from './router.ts';
+
+/** Implements {@link KnownTopicsCoordinator} with decisions in the group's shard. */
+export class KnownTopicsRouter implements KnownTopicsCoordinator {
+  readonly #groups: Pick<Router, 'decide'>;
+
+  constructor(groups: Pick<Router, 'decide'>) {
+    this.#groups = groups;
+  }
+
+  async recordStop(groupId: string, stop: Stop): Promise<ErrorName> {
+    const failure = await this.#groups.decide(groupId, 'topics changed', (entry, context) =>
+      decideStop(entry, groupId, stop, context),
+    );
+    return failure?.error ?? 'NONE';
+  }
+
+  async recordReset(groupId: string): Promise<ErrorName> {
+    const failure = await this.#groups.decide(groupId, 'offset commit', (entry, context) =>
+      decideReset(entry, groupId, context),
+    );
+    return failure?.error ?? 'NONE';
+  }
+
+  async acceptLoss(request: LossRequest): Promise<LossOutcome> {
+    const { groupId } = request;
+    const outcome = await this.#groups.decide(groupId, 'loss accepted', (entry, context) =>
+      decideAcceptLoss(entry, request, context),
+    );
+    if (!(outcome instanceof ApiError)) return outcome;
+    const message = `Group "${groupId}" is unavailable (${outcome.error}). Try again.`;
+    return { kind: 'unavailable', message };
+  }
+}

@@ -1,0 +1,132 @@
+import { truncateList } from '../lib/truncate-list.ts';
+import { emptyGroupEntry } from '../model/empty.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
+import { KNOWN_TOPICS_MAX } from '../model/known-topics.ts';
+import type { DecisionContext, GroupDecision } from '../state/decision.ts';
+import { DecisionBuilder } from '../state/decision-builder.ts';
+import { namesOf } from '../topology/conflicts.ts';
+import {
+  guardsState,
+  lastReadyTopology,
+  updateKnownTopics,
+  withoutId,
+} from '../topology/known-topics.ts';
+
+/** An acceptance that is never used must not excuse an accident months later. */
+const ACCEPTANCE_MS = 7 * 86_400_000;
+/** The topics of a topology that has never been ready can be accepted beside the known ones. */
+const ENTRIES_MAX = KNOWN_TOPICS_MAX + 500;
+
+export type LossRequest = {
+  readonly groupId: string;
+  readonly topics: readonly string[];
+  /** If false, the decision only says what would be lost. */
+  readonly execute: boolean;
+};
+
+export type AcceptedLoss = {
+  readonly topic: string;
+  readonly role: Role;
+  /** Whether the loss has already stopped the group or refused a join. */
+  readonly isLost: boolean;
+  /** What the acceptance gives up, in sentences. */
+  readonly consequence: string;
+  /** The wall-clock time at which an acceptance in advance expires. Null if the topic is lost. */
+  readonly expiresAtMs: number | null;
+};
+
+export type LossRefusal = {
+  readonly kind: 'unavailable' | 'unknownGroup' | 'unknownTopic' | 'notGuarded';
+  readonly message: string;
+};
+
+export type LossOutcome =
+  | { readonly kind: 'accepted'; readonly losses: readonly AcceptedLoss[] }
+  | LossRefusal;
+
+type Role = 'input' | 'changelog' | 'repartition';
+
+const CONSEQUENCES: Readonly<Record<Role, { readonly lost: string; readonly planned: string }>> = {
+  changelog: {
+    lost: 'The state that was in this changelog is lost. Its store starts empty, at the latest when its task moves, and no input is read again.',
+    planned:
+      'Once, the group accepts that this changelog is deleted, or a new version in which its store starts empty, takes the state of another store, or loses old records. No input is read again.',
+  },
+  repartition: {
+    lost: 'The unread records that were in this repartition topic are never processed.',
+    planned:
+      'Once, the group accepts that this repartition topic is deleted, or a new version that drops it. Its unread records are then never processed.',
+  },
+  input: {
+    lost: 'The application continues at its committed offsets. The records of the new topic that it has skipped are never processed.',
+    planned:
+      'Once, the group continues if this input is deleted and created again while it runs. It may then skip the first records of the new topic.',
+  },
+};
+
+/** Lifts the refusals for some topics: at once for a lost one, and otherwise for its next loss. */
+export function decideAcceptLoss(
+  entry: GroupEntry | undefined,
+  { groupId, topics, execute }: LossRequest,
+  context: DecisionContext,
+): GroupDecision<LossOutcome> {
+  const builder = new DecisionBuilder(entry ?? emptyGroupEntry(groupId), context);
+  const respond = (value: LossOutcome): GroupDecision<LossOutcome> =>
+    builder.build({ kind: 'response', value });
+  if (!builder.hasGroup)
+    return respond({ kind: 'unknownGroup', message: `Cannot find streams group "${groupId}"` });
+  if (!guardsState(context)) {
+    const message = `Group "${groupId}" has no loss to accept, because only a gateway with protocol.profile=kip refuses one. Nothing was changed.`;
+    return respond({ kind: 'notGuarded', message });
+  }
+  const roles = rolesOf(builder.group);
+  const known = new Map(builder.group.knownTopics.topics.map((topic) => [topic.name, topic]));
+  const expiresAtMs = context.nowMs + ACCEPTANCE_MS;
+  const losses: AcceptedLoss[] = [];
+  for (const topic of new Set(topics)) {
+    const role = roles.get(topic);
+    if (role === undefined) {
+      const message = `Group "${groupId}" does not use the topic ${JSON.stringify(topic)}. Nothing was changed. "headgate groups topology" lists its topics. The matches of a pattern need no acceptance.`;
+      return respond({ kind: 'unknownTopic', message });
+    }
+    const isLost = known.get(topic)?.isLost ?? false;
+    const consequence = CONSEQUENCES[role][isLost ? 'lost' : 'planned'];
+    losses.push({ topic, role, isLost, consequence, expiresAtMs: isLost ? null : expiresAtMs });
+  }
+  if (new Set([...known.keys(), ...topics]).size > ENTRIES_MAX) {
+    const message = `Group "${groupId}" cannot store more than ${ENTRIES_MAX} topics. Nothing was changed.`;
+    return respond({ kind: 'unknownTopic', message });
+  }
+  if (execute) accept(builder, losses);
+  return respond({ kind: 'accepted', losses });
+}
+
+function accept(builder: DecisionBuilder, losses: readonly AcceptedLoss[]): void {
+  const known = new Map(builder.group.knownTopics.topics.map((topic) => [topic.name, topic]));
+  updateKnownTopics(
+    builder,
+    losses.map(({ topic: name, expiresAtMs }) =>
+      expiresAtMs === null
+        ? withoutId({ name })
+        : { ...(known.get(name) ?? withoutId({ name })), acceptedUntilMs: expiresAtMs },
+    ),
+  );
+  builder.updateTransient({ refreshDue: true });
+  for (const isLost of [true, false]) {
+    const names = losses.filter((loss) => loss.isLost === isLost).map(({ topic }) => topic);
+    const loss = isLost ? 'the loss' : 'a future loss';
+    if (names.length > 0)
+      builder.explain(`An operator accepted ${loss} of ${truncateList(names, 20)}`);
+  }
+}
+
+function rolesOf(group: Group): ReadonlyMap<string, Role> {
+  const roles = new Map<string, Role>();
+  for (const topology of [lastReadyTopology(group), group.topology]) {
+    if (topology === undefined) continue;
+    for (const name of namesOf(topology, 'changelog')) roles.set(name, 'changelog');
+    for (const name of namesOf(topology, 'repartition source')) roles.set(name, 'repartition');
+    for (const name of namesOf(topology, 'input')) roles.set(name, 'input');
+  }
+  return roles;
+}

@@ -1,0 +1,104 @@
+/**
+ * A group stores the ids of the topics with which it became ready, so that it can tell a topic that
+ * was lost from one that has never existed.
+ *
+ * For example, `orders` becomes ready with the changelog `orders-counts-changelog` of id A. If that
+ * topic is later missing, or has the id B, the counts in it are gone. Creating the topic again would
+ * make every count start at 1, so the group stops instead (`lost-topics.ts`). A reset (`resets.ts`)
+ * or an operator (`machines/admin/accept-loss.ts`) makes the group forget the id.
+ *
+ * A refusal needs evidence. A topic whose id is unknown is never lost, and a broker's report counts
+ * only once it has been confirmed.
+ */
+
+import type { Group } from '../model/group.ts';
+import { KNOWN_TOPICS_MAX, type KnownTopic, type KnownTopics } from '../model/known-topics.ts';
+import { type TopicsView, UNKNOWN_TOPIC_ID } from '../model/topics.ts';
+import type { Topology } from '../model/topology.ts';
+import type { DecisionContext } from '../state/decision.ts';
+import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { writeGroupMetadata } from '../state/group-metadata.ts';
+import { requiredTopics } from './topology.ts';
+
+/** Whether groups are stopped or refused to protect their results. A standalone server has no records. */
+export function guardsState({
+  behaviour,
+  topics,
+}: Pick<DecisionContext, 'behaviour' | 'topics'>): boolean {
+  return behaviour.guardsState && topics.isGone !== undefined;
+}
+
+/** Compares a stored id with the metadata. `intact` includes the cases in which either id is unknown. */
+export function conditionOf(
+  { name, topicId }: Pick<KnownTopic, 'name' | 'topicId'>,
+  topics: TopicsView,
+): 'intact' | 'unconfirmed' | 'gone' {
+  const presentId = topics.topic(name)?.topicId;
+  if (topicId === UNKNOWN_TOPIC_ID || presentId === UNKNOWN_TOPIC_ID || presentId === topicId)
+    return 'intact';
+  return topics.isGone?.(name, topicId) ? 'gone' : 'unconfirmed';
+}
+
+/** Returns the known topics that a topology names. */
+export function knownTopicsOf({ knownTopics }: Group, topology: Topology): readonly KnownTopic[] {
+  const names = new Set(requiredTopics(topology));
+  return knownTopics.topics.filter(({ name }) => names.has(name));
+}
+
+export function isAccepted(topic: KnownTopic | undefined, nowMs: number): boolean {
+  return topic !== undefined && nowMs < topic.acceptedUntilMs;
+}
+
+/** Returns the entry of a topic whose records the group does not depend on. */
+export function withoutId({ name }: Pick<KnownTopic, 'name'>): KnownTopic {
+  return { name, topicId: UNKNOWN_TOPIC_ID, isLost: false, acceptedUntilMs: 0 };
+}
+
+/** Replaces the entries that have the names of `changed`, and sets the other given fields. */
+export function updateKnownTopics(
+  builder: DecisionBuilder,
+  changed: readonly KnownTopic[],
+  fields: Partial<Omit<KnownTopics, 'topics'>> = {},
+): void {
+  if (changed.length === 0 && Object.keys(fields).length === 0) return;
+  const { knownTopics } = builder.group;
+  const byName = new Map([...knownTopics.topics, ...changed].map((topic) => [topic.name, topic]));
+  writeGroupMetadata(builder, {
+    knownTopics: { ...knownTopics, ...fields, topics: [...byName.values()] },
+  });
+}
+
+/** Stores the present ids of a ready topology's topics, and forgets the topics that it does not name. */
+export function rememberTopics(builder: DecisionBuilder, topology: Topology): void {
+  const { knownTopics } = builder.group;
+  const before = new Map(knownTopics.topics.map((topic) => [topic.name, topic]));
+  const topics = namesToRemember(topology).map((name) => ({
+    name,
+    topicId: builder.context.topics.topic(name)?.topicId ?? UNKNOWN_TOPIC_ID,
+    isLost: false,
+    acceptedUntilMs: before.get(name)?.acceptedUntilMs ?? 0,
+  }));
+  const isStored = ({ name, topicId }: KnownTopic): boolean =>
+    before.get(name)?.topicId === topicId && before.get(name)?.isLost === false;
+  if (topics.length !== before.size || !topics.every(isStored))
+    writeGroupMetadata(builder, { knownTopics: { ...knownTopics, topics } });
+}
+
+/**
+ * Returns the topology that has written the group's state. That is the previous one if the current
+ * one has never become ready, as when it names an input that does not exist.
+ */
+export function lastReadyTopology(group: Group): Topology | undefined {
+  const { topology, previousTopology, knownTopics } = group;
+  if (topology === undefined || previousTopology === undefined) return topology;
+  const known = new Set(knownTopics.topics.map(({ name }) => name));
+  const isRemembered = (candidate: Topology): boolean => {
+    const names = namesToRemember(candidate);
+    return names.length === known.size && names.every((name) => known.has(name));
+  };
+  return isRemembered(previousTopology) && !isRemembered(topology) ? previousTopology : topology;
+}
+
+function namesToRemember(topology: Topology): readonly string[] {
+  return requiredTopics(topology).slice(0, KNOWN_TOPICS_MAX);
+}

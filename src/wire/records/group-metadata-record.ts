@@ -1,0 +1,55 @@
+/** Converts the value of the group metadata record, which also holds the group's known topics. */
+
+import { byCodeUnits } from '../../../machines/model/ids.ts';
+import type { GroupMetadataRecord } from '../../../machines/state/records.ts';
+import { Codecs } from '../codecs.ts';
+import { Reader } from '../reader.ts';
+import type { Message } from '../schema.ts';
+import { Writer } from '../writer.ts';
+import { storedGroupMetadataValue } from './streams-values.ts';
+
+type Value = NonNullable<GroupMetadataRecord['value']>;
+type StoredValue = typeof storedGroupMetadataValue extends Message<infer T> ? T : never;
+
+const VERSION = 0;
+const codecs = new Codecs('The value of StreamsGroupMetadata', storedGroupMetadataValue);
+
+export function encodeGroupMetadata({ groupEpoch, knownTopics, ...fields }: Value): Buffer {
+  const stored: StoredValue = {
+    ...fields,
+    epoch: groupEpoch,
+    knownTopics:
+      knownTopics === undefined
+        ? null
+        : {
+            ...knownTopics,
+            topics: knownTopics.topics.map(({ acceptedUntilMs, ...topic }) => ({
+              ...topic,
+              acceptedUntilTimestamp: BigInt(acceptedUntilMs),
+            })),
+          },
+  };
+  const writer = new Writer();
+  writer.i16(VERSION);
+  codecs.encoder(VERSION)(writer, stored);
+  return writer.copy();
+}
+
+export function decodeGroupMetadata(bytes: Buffer): Value {
+  const reader = new Reader(bytes);
+  const decode = codecs.decoder(reader.i16());
+  const { epoch, knownTopics, lastAssignmentConfigs, ...fields } = decode(reader) as StoredValue;
+  const value = {
+    groupEpoch: epoch,
+    ...fields,
+    lastAssignmentConfigs: (lastAssignmentConfigs ?? []).toSorted((a, b) =>
+      byCodeUnits(a.key, b.key),
+    ),
+  };
+  if (knownTopics === null) return value;
+  const topics = knownTopics.topics.map(({ acceptedUntilTimestamp, ...topic }) => ({
+    ...topic,
+    acceptedUntilMs: Number(acceptedUntilTimestamp),
+  }));
+  return { ...value, knownTopics: { ...knownTopics, topics } };
+}
