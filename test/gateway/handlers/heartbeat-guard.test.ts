@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { newGroup } from '../../../machines/model/empty.ts';
 import {
   HeartbeatGuard,
   type HeartbeatGuardDependencies,
@@ -18,13 +19,17 @@ describe('HeartbeatGuard', () => {
   for (const [event, [happen, forgets]] of Object.entries(events)) {
     it(`${forgets ? 'forgets' : 'remembers'} the topics of a group that ${event}`, async () => {
       const topology = { subtopologies: [] };
-      const group = { state: 'Stable', members: new Map(), topology, otherTopologies: [] };
+      const group = { ...newGroup('g'), state: 'Stable', topology };
       let fetches = 0;
       const guard = new HeartbeatGuard({
         coordinator: () => ({ view: () => ({ group, transient: {} }) }),
         placeholders: { isFenced: () => false },
         migrations: { isMigrating: () => false },
-        topics: { ensureCached: async () => ++fetches, isCached: () => true },
+        topics: {
+          ensureCached: async () => ++fetches,
+          isCached: () => true,
+          confirmIds: async () => {},
+        },
         clock: new ManualClock(),
       } as unknown as HeartbeatGuardDependencies);
       const memberFields = { groupId: 'g', memberId: 'm', memberEpoch: 1 };
@@ -50,6 +55,7 @@ describe('HeartbeatGuard', () => {
         topics: {
           ensureCached: async () => true,
           isCached: () => true,
+          confirmIds: async () => {},
           ensureCurrent: (names: string[]) => {
             fetched.push(names.toSorted().join());
             return ensureCurrent(fixture);
@@ -108,8 +114,10 @@ describe('HeartbeatGuard', () => {
         ensureCurrent: async () => true,
         ensureCached: async () => true,
         isCached: () => true,
+        confirmIds: async () => {},
         authorizationFailure: () => undefined,
       },
+      stateEvidence: { forJoin: async () => ({}) },
       clock: new ManualClock(),
       config: { behaviour: fixture.coordinator.behaviour, streamsEnabled: true },
     } as unknown as HeartbeatGuardDependencies);

@@ -4,6 +4,7 @@ import { MemoryBudget } from '../../../actors/memory-budget.ts';
 import { newTransientState } from '../../../machines/model/empty.ts';
 import { type ErrorName, invariant } from '../../../machines/model/errors.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
+import { NO_KNOWN_TOPICS } from '../../../machines/model/known-topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
 import { createGatewayMode } from '../../../src/app/deployment-mode.ts';
@@ -64,6 +65,11 @@ export class ScriptedGroups {
         this.heartbeats.push({ groupId: request.groupId, memberEpoch: request.memberEpoch });
         return { ...IDLE_RESPONSE, memberId: request.memberId };
       },
+      knownTopics: {
+        recordStop: async () => 'NONE',
+        recordReset: async () => 'NONE',
+        acceptLoss: async () => ({ kind: 'accepted', losses: [] }),
+      },
       validateFirstJoin: async () => undefined,
       extendSession: (groupId, memberId) => void this.extendedSessions.push([groupId, memberId]),
       streamsGroup: async (groupId) => ({
@@ -78,6 +84,7 @@ export class ScriptedGroups {
           state,
           members: new Map(),
           otherTopologies: [],
+          knownTopics: NO_KNOWN_TOPICS,
           topology: this.topologies.get(groupId),
         };
         return { group: group as unknown as Group, transient: newTransientState(1) };

@@ -30,6 +30,7 @@ export function fakeGroupCoordinator(stubs: Partial<GroupCoordinator>): {
   const coordinator = new Proxy(stubs, {
     get: (target, method) => {
       const stub: unknown = Reflect.get(target, method);
+      if (typeof stub === 'object') return stub;
       return (...args: readonly unknown[]) => {
         calls.push({ method: String(method), args });
         if (typeof stub !== 'function')
