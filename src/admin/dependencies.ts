@@ -2,6 +2,7 @@ import type {
   DrainCoordinator,
   GroupCoordinator,
   GroupView,
+  KnownTopicsCoordinator,
 } from '../../actors/group-coordinator.ts';
 import type {
   AssignorPort,
@@ -45,6 +46,7 @@ export type AdminDependencies = {
   readonly shards: readonly InspectedShard[];
   readonly drains: DrainCoordinator;
   readonly rebalance: (groupId: string) => Promise<RebalanceOutcome>;
+  readonly acceptLoss: KnownTopicsCoordinator['acceptLoss'];
   readonly settings: SettingsPort;
   readonly groupConfigs?: Pick<ConfigResources, 'describe'>;
   readonly behaviour: Behaviour;

@@ -17,6 +17,8 @@ export const HTTP_ERROR_CODES = [
   'notReady',
   'notGateway',
   'handBackBlocked',
+  'unknownTopic',
+  'notGuarded',
   'readOnly',
 ] as const;
 

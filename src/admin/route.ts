@@ -50,7 +50,7 @@ export type Route<Q extends QueryParameters = QueryParameters> = {
   readonly query?: Q;
   /** If present, the route takes POST requests, whose body must match this JSON Schema. */
   readonly body?: { readonly maxBytes: number; readonly schema: object };
-  /** Whether a request only polls an earlier one, and so is not logged. The body can be invalid. */
+  /** Whether a request only polls or is a dry run, and so is not logged. The body can be invalid. */
   readonly isPoll?: (body: unknown) => boolean;
   /** The JSON Schema of a successful response, for `/openapi.json`. */
   readonly response?: object;

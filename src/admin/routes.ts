@@ -1,5 +1,6 @@
 /** The route table of the admin API. */
 
+import { acceptLossRoute } from './accept-loss-route.ts';
 import { chartRoutes } from './chart-routes.ts';
 import { consoleAssetRoutes } from './console-assets.ts';
 import { drainRoutes } from './drain-routes.ts';
@@ -36,6 +37,7 @@ const routes: readonly Route[] = [
   ...[...drainRoutes, ...topologyRoutes].map(withGroupInQuery),
   joinedRoute,
   rebalanceRoute,
+  acceptLossRoute,
   ...scalingRoutes,
   ...chartRoutes,
   ...consoleAssetRoutes,

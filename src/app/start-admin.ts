@@ -126,6 +126,7 @@ function toDependencies(config: Config, components: Components): Omit<AdminDepen
     shards: components.shards.all,
     drains: router.drains,
     rebalance: (groupId) => router.rebalance(groupId),
+    acceptLoss: (request) => router.knownTopics.acceptLoss(request),
     settings,
     groupConfigs: createConfigResources(config, storage, settings).group,
     behaviour: config.behaviour,

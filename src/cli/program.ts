@@ -21,6 +21,7 @@ import {
   rejectDuplicateOptions,
   requireFileNames,
 } from './flags.ts';
+import { addAcceptLossCommand } from './groups/accept-loss.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
 import { addDeleteInternalTopicsCommand } from './groups/delete-internal-topics.ts';
 import { addDeleteOffsetsCommand } from './groups/delete-offsets.ts';
@@ -194,6 +195,7 @@ function addGroups(program: Command, io: CommandIo): void {
   addResetOffsetsCommand(groups, io);
   addDeleteOffsetsCommand(groups, io);
   addDeleteInternalTopicsCommand(groups, io);
+  addAcceptLossCommand(groups, io);
   addSubcommand('delete <group...>', 'delete empty groups and their offsets').action(
     (ids: string[], flags: ClientFlags) =>
       withClient(flags, ({ client, ...options }) => deleteGroups(client, ids, options)),

@@ -50,8 +50,12 @@ describe('admin routes', () => {
       if (path.at(-1) === 'events') continue;
       const name = `/${path.join('/').replace(':groupId', 'orders')}`;
       const url = `${name}?group=orders&task=0_0&epoch=1&clientId=a`;
+      const request = path.at(-1) === 'accept-loss' ? { topics: ['in'] } : {};
       const response = body
-        ? await post(url, {}).then(async (raw) => ({ status: raw.status, body: await raw.text() }))
+        ? await post(url, request).then(async (raw) => ({
+            status: raw.status,
+            body: await raw.text(),
+          }))
         : await fixture.request(url);
       if (response.status !== 503 || JSON.parse(response.body).error !== error)
         others.push(`${name} ${response.status}`);

@@ -63,6 +63,7 @@ describe('repeated options', () => {
       'assign --remove-process',
       'assign --tasks',
       'config --set',
+      'groups accept-loss --topic',
       'groups config --set',
       'groups config --unset',
       'groups delete-internal-topics --skip-subscriptions',

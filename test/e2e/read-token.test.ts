@@ -75,6 +75,7 @@ function requestsFor(
     others: new Map([
       request('/store/backup'),
       request('/groups/{groupId}/rebalance', '', {}),
+      request('/groups/{groupId}/accept-loss', '', { topics: ['in'] }),
       request('/groups/{groupId}/migration/hand-back', '', {}),
       request('/groups/{groupId}/drain', '', processes),
       request('/groups/{groupId}/undrain', '', processes),

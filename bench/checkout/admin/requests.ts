@@ -119,6 +119,9 @@ export function requestsByRoute({
     '/groups/{groupId}/undrain': [{ url: `${large}/undrain`, body: drain }],
     '/groups/undrain': [{ url: `/groups/undrain?group=${LARGE}`, body: drain }],
     '/groups/{groupId}/rebalance': [{ url: `${large}/rebalance`, body: {} }],
+    '/groups/{groupId}/accept-loss': [
+      { url: `${large}/accept-loss`, body: { topics: Array(200).fill('unused') } },
+    ],
     '/groups/{groupId}/migration/hand-back': [LARGE, SMALL].map((id) => ({
       url: `/groups/${id}/migration/hand-back`,
       body: {},

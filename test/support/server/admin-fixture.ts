@@ -192,6 +192,7 @@ export class AdminFixture {
     settings: { group: () => GROUP_SETTINGS },
     drains: NO_DRAINS,
     rebalance: unused,
+    acceptLoss: unused,
     journal: {
       read: async (groupId, { limit }) => {
         if (this.failure !== undefined) throw this.failure;

@@ -1,0 +1,54 @@
+import { ClientConnection } from '../../../src/client/connection.ts';
+import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
+import type { HostPort } from '../../../src/lib/host-port.ts';
+import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { sourceSubtopology, topicInfo, topology } from '../machines/topology-samples.ts';
+import { waitFor } from '../wait-for.ts';
+
+export const GROUP = 'orders';
+export const CHANGELOG = 'orders-counts-changelog';
+
+const TOPOLOGY = topology(
+  sourceSubtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [topicInfo(CHANGELOG)] }),
+);
+
+/**
+ * Runs the group `orders`, which counts the topic `in`, once: a member joins, gets its tasks, commits
+ * `offset` with the metadata `time` and leaves. The gateway may be another release's.
+ *
+ * @returns `ran`, or the message with which the join was refused.
+ */
+export async function runCountingGroup(address: HostPort, offset = 5n): Promise<string> {
+  const connection = await ClientConnection.open(address, { clientId: 'app' });
+  try {
+    const member = new ScriptedMember(connection, { groupId: GROUP, topology: TOPOLOGY });
+    const joined = await waitFor('the join', async () => {
+      const response = await member.join();
+      return response.errorCode === ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS ? undefined : response;
+    });
+    if (joined.errorCode === ERROR_CODES.STREAMS_INVALID_TOPOLOGY) return `${joined.errorMessage}`;
+    expectAccepted(joined, 'join');
+    await waitFor('the tasks', async () => {
+      await member.acknowledge();
+      return member.owned.activeTasks.length > 0 || undefined;
+    });
+    const partitions = [{ partitionIndex: 0, committedOffset: offset, committedMetadata: 'time' }];
+    await waitFor('the commit', async () => {
+      const { topics } = await connection.request(
+        'OffsetCommit',
+        {
+          groupId: GROUP,
+          memberId: member.memberId,
+          generationIdOrMemberEpoch: member.memberEpoch,
+          topics: [{ name: 'in', partitions }],
+        },
+        { version: 9 },
+      );
+      return topics[0]?.partitions[0]?.errorCode === ERROR_CODES.NONE || undefined;
+    });
+    expectAccepted(await member.leave(), 'leave');
+    return 'ran';
+  } finally {
+    connection.close();
+  }
+}
