@@ -14,7 +14,7 @@ const GENERATED_INDEX = /(?<!\d)0\d{9}(?!\d)/g;
 
 export const STOP_ALL = 'stop all instances';
 export const STOP_INPUT_FIRST =
-  'stop the input, wait until "headgate groups lag" says that the application is idle, and stop all instances';
+  'stop the input, wait until "headgate groups lag" says that the application is idle, stop all instances, and then delete the dropped topic (docs/application-changes.md#dropping-a-repartition-topic)';
 
 export const RESTORE_NAME =
   'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. The stores of suppress, of a foreign-key join, and of a left or outer join of streams cannot get theirs, so keep the position of such an operator. If it is a new store, give it a new explicit name.';

@@ -4,6 +4,7 @@ import { ApiError } from '../model/errors.ts';
 import type { Topology } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { announceRefusal, findChangesAtStake } from './changes-at-stake.ts';
 import { type Conflict, findConflict, STOP_ALL, STOP_INPUT_FIRST } from './conflicts.ts';
 import { describeDifference } from './describe-difference.ts';
 import { describeRemedy, findDanger, KEEP_NAMES } from './guard-update.ts';
@@ -54,13 +55,15 @@ function changeAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
   const newGroup =
     'Use a new application.id, or stop all instances and delete the group and its offsets. Either way the input is skipped or repeated, as auto.offset.reset says, and a new id starts without state. Save the offsets first.';
   if (conflict !== undefined && (isDirect || conflict.fullStop !== STOP_ALL)) {
-    const advice = `No topology epoch makes that change safe while instances run: ${conflict.problem}. ${describeRemedy(conflict, builder.context)}`;
+    const advice = `No topology epoch makes that change safe while instances run: ${conflict.problem}. ${describeRemedy(conflict, builder, join.topology)}`;
     if (emptyGroupAdoptsTopology) return advice;
     return `${advice} An empty group does not adopt a changed topology either. ${isDirect ? epochAdvice(builder, join) : newGroup}`;
   }
+  const warning =
+    announceRefusal(builder.group, join.topology, builder.context) ?? (conflict && KEEP_NAMES);
   const remedy = emptyGroupAdoptsTopology
     ? 'Stop all instances, then start the new version. Static members and crashed instances ' +
-      `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).${conflict === undefined ? '' : ` ${KEEP_NAMES}`}`
+      `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).${warning === undefined ? '' : ` ${warning}`}`
     : newGroup;
   return isDirect ? `${epochAdvice(builder, join)} Otherwise: ${remedy}` : remedy;
 }
@@ -102,10 +105,15 @@ function fencingAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
     sentences.push(
       'That can leave records in a repartition topic, so first stop the input, and wait until "headgate groups lag" says that the application is idle. See docs/application-changes.md#rolling-back.',
     );
+  const { risks, demands } = findChangesAtStake(group, topology, context);
+  if (ways.length > 0 && risks.length + demands.length > 0)
+    sentences.push(
+      "This is not the group's previous topology, and it could lose state, so it can be refused like a new version. First compare the two with docs/application-changes.md.",
+    );
   return sentences.join(' ');
 }
 
-/** An update of a group without running members is not checked, but it should not be advised either. */
+/** An update of a group without running members is checked less, but it should not be advised either. */
 export function conflictOf(
   { group }: DecisionBuilder,
   { request, current, topology }: Omit<RefusedJoin, 'isDirect'>,

@@ -8,17 +8,11 @@ import type { Topology } from '../model/topology.ts';
 import { type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { type Demand, findDemands, isUnmet, repairCommand } from './changelog-demands.ts';
+import { type Demand, isUnmet, repairCommand } from './changelog-demands.ts';
+import { type ChangesAtStake, findChangesAtStake, NOTHING_AT_STAKE } from './changes-at-stake.ts';
 import { namesOf } from './conflicts.ts';
 import { findDanger } from './guard-update.ts';
-import {
-  conditionOf,
-  guardsState,
-  isAccepted,
-  knownTopicsOf,
-  lastReadyTopology,
-  updateKnownTopics,
-} from './known-topics.ts';
+import { conditionOf, guardsState, knownTopicsOf, updateKnownTopics } from './known-topics.ts';
 import {
   acceptLossCommand,
   describeLoss,
@@ -27,21 +21,17 @@ import {
   UNCONFIRMED_TEXT,
 } from './lost-topics.ts';
 import { findReset, forgetIds } from './resets.ts';
-import { describeRisk, findStateRisks, type StateRisk } from './state-risks.ts';
+import { describeRisk, type StateRisk } from './state-risks.ts';
 import { isUpdateEpoch } from './stored-topologies.ts';
-import { replacesTopologyIfEmpty, sameTopology } from './topology.ts';
+import { replacesTopologyIfEmpty } from './topology.ts';
 
 const COMMANDS_MAX = 3;
 
 type Context = Pick<DecisionContext, 'behaviour' | 'topics' | 'nowMs'>;
 
 /** What stands against a join, unless the cluster has evidence to the contrary. */
-export type Objections = {
+export type Objections = ChangesAtStake & {
   readonly lost: readonly KnownTopic[];
-  readonly risks: readonly StateRisk[];
-  readonly demands: readonly Demand[];
-  /** The topics that raise no objection only because an operator has accepted their loss. */
-  readonly accepted: readonly KnownTopic[];
   /** Whether the decision needs the group's present offsets, which may show a reset. */
   readonly needsOffsets: boolean;
 };
@@ -53,51 +43,22 @@ export function findObjections(
   memberId: string,
   context: Context,
 ): Objections {
-  const { topics, nowMs } = context;
-  const known = new Map(group.knownTopics.topics.map((topic) => [topic.name, topic]));
-  const accepted = new Set<KnownTopic>();
-  const isAtStake = (name: string): boolean => {
-    const topic = known.get(name);
-    if (topics.topic(name) === undefined) return false;
-    if (topic === undefined) return true;
-    if (conditionOf(topic, topics) !== 'intact') return false;
-    if (isAccepted(topic, nowMs)) accepted.add(topic);
-    return !accepted.has(topic);
-  };
-  const old = replacedTopology(group, next, memberId, context);
-  const risks = (old === undefined ? [] : findStateRisks(group.groupId, old, next))
-    .map((risk) => ({ ...risk, topics: risk.topics.filter(isAtStake) }))
-    .filter((risk) => risk.topics.length > 0);
-  const demands = (old === undefined ? [] : findDemands(old, next)).filter(({ topic }) =>
-    isAtStake(topic),
-  );
+  const { risks, demands, accepted } = wouldAdopt(group, next, memberId, context)
+    ? findChangesAtStake(group, next, context)
+    : NOTHING_AT_STAKE;
   const lost = findLost(group, next, context);
   const needsOffsets =
     lost.length + risks.length > 0 && group.members.size === 0 && !group.knownTopics.isReset;
-  return { lost, risks, demands, accepted: [...accepted], needsOffsets };
+  return { lost, risks, demands, accepted, needsOffsets };
 }
 
-/**
- * Returns the topology whose state `next` would take over. It is undefined if the group keeps its
- * topology, if another check rejects the join, or if `next` has been the group's before: a
- * rollback must always be possible.
- */
-function replacedTopology(
-  group: Group,
-  next: Topology,
-  memberId: string,
-  { behaviour }: Context,
-): Topology | undefined {
-  const { topology: current, previousTopology, otherTopologies, members } = group;
-  if (current === undefined) return undefined;
-  const isAdopted = isUpdateEpoch(group, next.epoch)
+/** False if the group keeps its topology, or if another check rejects the join. */
+function wouldAdopt(group: Group, next: Topology, memberId: string, context: Context): boolean {
+  const { topology: current, members } = group;
+  if (current === undefined) return false;
+  return isUpdateEpoch(group, next.epoch)
     ? findDanger(group, next, memberId) === undefined
-    : members.size === 0 && replacesTopologyIfEmpty(current, next, behaviour);
-  if (!isAdopted) return undefined;
-  const isReturn = [previousTopology ?? [], otherTopologies]
-    .flat()
-    .some((other) => sameTopology({ ...other, epoch: next.epoch }, next, behaviour));
-  return isReturn ? undefined : lastReadyTopology(group);
+    : members.size === 0 && replacesTopologyIfEmpty(current, next, context.behaviour);
 }
 
 /**

@@ -11,6 +11,7 @@ import type { WaitingUpdate } from '../model/transient-state.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
+import { announceRefusal } from './changes-at-stake.ts';
 import { type Conflict, findConflict, findGain, namesOf, STOP_ALL } from './conflicts.ts';
 import { describeUpdate } from './describe-difference.ts';
 import { configureWithSearch } from './internal-topics.ts';
@@ -20,7 +21,7 @@ import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;
 
-/** After a full stop less is refused, so a store can lose its name unnoticed. */
+/** A named store that gets another name starts empty, with only a warning. */
 export const KEEP_NAMES = 'Before a full stop, make sure that every store keeps its name.';
 
 type Update = { readonly current: Topology; readonly next: Topology };
@@ -46,7 +47,7 @@ export function guardUpdate(
   const { current, next } = update;
   const danger = findDanger(group, next, request.memberId);
   if (danger !== undefined)
-    return reject(builder, update, danger.problem, describeRemedy(danger, context));
+    return reject(builder, update, danger.problem, describeRemedy(danger, admitting, next));
   // `awaitPatterns` has ensured that a join with patterns has a conclusive search result.
   const configured = limitTasks(
     configureWithSearch(next, request.patternSearch, context.topics, context.behaviour),
@@ -123,11 +124,12 @@ export function findDanger(group: Group, next: Topology, memberId: string): Conf
 
 export function describeRemedy(
   { remedy, fullStop }: Conflict,
-  { settings }: DecisionContext,
+  { group, context }: DecisionBuilder,
+  next: Topology,
 ): string {
   return fullStop === undefined
     ? remedy
-    : `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${settings.sessionTimeoutMs} ms). ${KEEP_NAMES}`;
+    : `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${context.settings.sessionTimeoutMs} ms). ${announceRefusal(group, next, context) ?? KEEP_NAMES}`;
 }
 
 /** Returns the update in a join, if other members are running. */
@@ -152,6 +154,8 @@ function partitioningRemedy(
     return 'Change the patterns so that each topic has one reader.';
   const unused = new Set(namesOf(next, 'changelog', 'repartition source'));
   for (const name of namesOf(next, 'input')) unused.delete(name);
+  // The loss of a known topic stops the group, even if no member has the topology that names it.
+  for (const { name } of group.knownTopics.topics) unused.delete(name);
   for (const epoch of group.membersByTopologyEpoch.keys()) {
     const running = topologyAt(group, Number(epoch));
     if (running === undefined) unused.clear();

@@ -17,6 +17,8 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { describeAbandonedTopics } from './describe-difference.ts';
 import { warnOfDoubts } from './doubtful-changes.ts';
 import { configureWithSearch } from './internal-topics.ts';
+import { knownTopicsOf } from './known-topics.ts';
+import { describeLoss } from './lost-topics.ts';
 import { adoptSearch, searchForReturn } from './patterns.ts';
 import { hasPatterns } from './resolve-topology.ts';
 import { discardDerivedState, switchTopology, topologyAt } from './stored-topologies.ts';
@@ -71,7 +73,7 @@ export function planReturnTo(
   const topology = topologyAt(group, epoch);
   if (topology === undefined) {
     const orStop =
-      ', or stop all instances before you start the old one, which leaves any records in the new repartition topics unread';
+      ', or deploy the old one with a full stop, in which you empty and delete any new repartition topic (docs/application-changes.md#deploying-with-a-full-stop)';
     return prevent(
       'that topology is not stored',
       context.behaviour.emptyGroupAdoptsTopology ? orStop : '',
@@ -89,6 +91,10 @@ export function planReturnTo(
   if (problem === undefined)
     return setting === undefined ? { epoch, topology } : prevent(setting, orUpdate);
   const obstacle = setting ?? `that topology is not ready (${problem.detail})`;
+  // Every version that names a lost topic is refused.
+  const lost = knownTopicsOf(group, topology).filter(({ isLost }) => isLost);
+  if (lost.length > 0)
+    return { epoch, obstacle, remedy: describeLoss(group.groupId, topology, lost).remedy };
   if (problem.status === 'MISSING_SOURCE_TOPICS' && setting === undefined)
     return {
       epoch,

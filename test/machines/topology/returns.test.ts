@@ -204,7 +204,7 @@ describe('a group whose last member of the current topology has gone', () => {
         epoch: 0,
         obstacle: 'that topology is not stored',
         remedy:
-          'Start an instance of the new version, or stop all instances before you start the old one, which leaves any records in the new repartition topics unread.',
+          'Start an instance of the new version, or deploy the old one with a full stop, in which you empty and delete any new repartition topic (docs/application-changes.md#deploying-with-a-full-stop).',
       });
       fixture.leave('A');
       expect(errorOf(fixture.joinWith('B', 0, OLD))).to.equal('NONE');

@@ -20,7 +20,7 @@ import { refineToText } from '../../support/warmup/refiner.ts';
 import { commitOf } from '../admin/offset-samples.ts';
 
 const LAG_FIRST =
-  'Otherwise, stop the input, wait until "headgate groups lag" says that the application is idle, and stop all';
+  'Otherwise, stop the input, wait until "headgate groups lag" says that the application is idle, stop all instances, and then delete the dropped topic';
 const generated = (index: number) => `app-STATE-STORE-000000000${index}-changelog`;
 
 describe('a topology update', () => {
