@@ -85,6 +85,7 @@ const COMMIT_BY_NAME_MAX = 9;
 /** OffsetFetch accepts several groups from version 8, and uses topic ids from version 10. */
 const BATCHED_FETCH_SINCE = 8;
 const FETCH_BY_NAME_MAX = 9;
+const STABLE_FETCH_SINCE = 7;
 
 /**
  * A minimal Kafka admin client that works against both Headgate and Apache Kafka. Coordinator
@@ -202,15 +203,23 @@ export class AdminClient {
     });
   }
 
-  /** All committed offsets of a group, in the broker's order. */
-  async committedOffsets(groupId: string): Promise<readonly CommittedOffset[]> {
+  /**
+   * All committed offsets of a group, in the broker's order.
+   *
+   * @param requireStable Rejects while a commit is pending, if the broker can tell.
+   */
+  async committedOffsets(
+    groupId: string,
+    requireStable = false,
+  ): Promise<readonly CommittedOffset[]> {
     return this.#withCoordinator(groupId, 'fetch offsets of', async (connection, action) => {
       const version = connection.version('OffsetFetch', FETCH_BY_NAME_MAX);
       const body =
         version >= BATCHED_FETCH_SINCE
           ? { groups: [{ groupId, topics: null }] }
           : { groupId, topics: null };
-      const response = await connection.request('OffsetFetch', body, { version });
+      const request = { ...body, requireStable: requireStable && version >= STABLE_FETCH_SINCE };
+      const response = await connection.request('OffsetFetch', request, { version });
       const { topics, errorCode } =
         version >= BATCHED_FETCH_SINCE ? firstEntry(response.groups, 'OffsetFetch') : response;
       throwIfError({ errorCode }, action);
@@ -256,6 +265,23 @@ export class AdminClient {
         UNKNOWN_MEMBER_ID:
           committer === undefined ? 'the group still has members' : 'the member was removed',
       });
+    });
+  }
+
+  /** Commits an offset of an empty group again, with its leader epoch and metadata. */
+  async recommitOffset(groupId: string, committed: CommittedOffset): Promise<void> {
+    const topics = nestByTopic([committed], ({ offset, leaderEpoch, metadata }) => ({
+      committedOffset: offset,
+      committedLeaderEpoch: leaderEpoch,
+      committedMetadata: metadata,
+    }));
+    await this.#withCoordinator(groupId, 'commit offsets of', async (connection, action) => {
+      const response = await connection.request(
+        'OffsetCommit',
+        { groupId, topics },
+        { version: connection.version('OffsetCommit', COMMIT_BY_NAME_MAX) },
+      );
+      throwIfPartitionError(response.topics, action);
     });
   }
 

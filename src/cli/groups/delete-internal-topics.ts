@@ -1,12 +1,15 @@
 import { type Command, Option } from 'commander';
+import { acceptLossCommand } from '../../../machines/topology/lost-topics.ts';
 import type { AdminClient, DeletedTopic, DescribedGroup } from '../../client/admin.ts';
+import { ClientError } from '../../client/client-error.ts';
+import { escapeLine } from '../../lib/escape.ts';
 import { formatCount } from '../../lib/format.ts';
 import { CommandError, type CommandIo } from '../command-io.ts';
 import { UnknownGroupError } from '../fetch-admin.ts';
 import { listOption } from '../flags.ts';
 import { formatJson, formatTable } from '../output/table.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './client-command.ts';
-import { planTopicDeletion, type TopicVerdict } from './internal-topic-plan.ts';
+import { goneTopics, planTopicDeletion, type TopicVerdict } from './internal-topic-plan.ts';
 import { describeStoppedGroup } from './stopped-group.ts';
 
 type Flags = ClientFlags & {
@@ -70,6 +73,9 @@ async function deleteInternalTopics(
         ? 'There are no internal topics to delete.\n'
         : 'Dry run: nothing was changed. Add --execute to delete the topics, with the state and any unprocessed records in them. Check first that "headgate groups lag" says that the application is idle.\n',
     );
+    if (flags.execute) await forgetTopics(client, groupId, goneTopics(plan), io);
+    else if (topics.length === 0 && goneTopics(plan).length > 0)
+      io.err('Add --execute to let the group start without the missing ones.\n');
     return;
   }
   const results = await client.deleteTopics(topics, () => requireUnchanged(client, group));
@@ -86,6 +92,38 @@ async function deleteInternalTopics(
   if (failed > 0)
     throw new CommandError(`Failed to delete ${failed} of ${formatCount(topics.length, 'topic')}`);
   io.err("Deleted the topics. Delete each instance's local state before it starts again.\n");
+  await forgetTopics(client, groupId, goneTopics(plan), io);
+}
+
+/**
+ * Makes the group forget its topics, so that it does not take their deletion for a loss. Headgate
+ * counts any commit to an empty group as a reset, so this commits one offset again, unchanged. A
+ * group without offsets already counts as reset.
+ *
+ * This must follow a complete deletion, or the group could start with a part of its state. A failure
+ * is only a warning, because the deletion needs no right to commit.
+ */
+async function forgetTopics(
+  client: AdminClient,
+  groupId: string,
+  gone: readonly string[],
+  io: CommandIo,
+): Promise<void> {
+  try {
+    if (gone.length === 0 || !(await client.storesRecords())) return;
+    // The brokers remove the offsets of a deleted topic only after a delay.
+    const offset = (await client.committedOffsets(groupId, true)).find(
+      ({ topic }) => !gone.includes(topic),
+    );
+    if (offset !== undefined) await client.recommitOffset(groupId, offset);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    const lines = [
+      `Warning: Headgate may refuse the next start, because the group still expects its topics. ${error.message}`,
+      `Reset the group's offsets, or repeat this command as a user with READ on the group and its inputs, or run "${acceptLossCommand(groupId, gone)} --execute".`,
+    ];
+    io.err(lines.map((line) => `${escapeLine(line)}\n`).join(''));
+  }
 }
 
 /** Every join bumps the group epoch, so this also detects a member that has come and gone. */

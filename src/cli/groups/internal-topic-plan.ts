@@ -30,6 +30,8 @@ type Options = {
 /** Returns the reason why a topic must not be deleted, if there is one. */
 type Objection = (topic: string) => string | undefined;
 
+const MISSING = 'it does not exist';
+
 /** What follows the application id. The last two forms belong to foreign-key joins. */
 const INTERNAL_NAME =
   /^.+-(changelog|repartition|subscription-(registration|response)(-\d+)?-topic)$/i;
@@ -51,7 +53,7 @@ export async function planTopicDeletion(
       return { topic, status: named ? 'refused' : 'skipped', reason: 'it is a source topic' };
     if (!declared.has(topic))
       return { topic, status: 'refused', reason: 'the topology does not declare it as internal' };
-    if (!existing.has(topic)) return { topic, status: 'skipped', reason: 'it does not exist' };
+    if (!existing.has(topic)) return { topic, status: 'skipped', reason: MISSING };
     for (const objection of objections) {
       const reason = objection(topic);
       if (reason !== undefined) return { topic, status: 'refused', reason };
@@ -61,6 +63,13 @@ export async function planTopicDeletion(
   if (topics.map(judge).some(({ status }) => status === 'deletable'))
     objections.push(...(await otherObjections(client, group.groupId, options)));
   return topics.map(judge);
+}
+
+/** Returns the internal topics that no longer exist once a plan has been carried out. */
+export function goneTopics(plan: readonly TopicVerdict[]): readonly string[] {
+  return plan
+    .filter(({ status, reason }) => status === 'deletable' || reason === MISSING)
+    .map(({ topic }) => topic);
 }
 
 async function ownObjection(

@@ -8,20 +8,18 @@ import { waitFor } from '../wait-for.ts';
 export const GROUP = 'orders';
 export const CHANGELOG = 'orders-counts-changelog';
 
-const TOPOLOGY = topology(
-  sourceSubtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [topicInfo(CHANGELOG)] }),
-);
-
 /**
- * Runs the group `orders`, which counts the topic `in`, once: a member joins, gets its tasks, commits
- * `offset` with the metadata `time` and leaves. The gateway may be another release's.
+ * Runs the group `orders`, which counts its inputs, once: a member joins, gets its tasks, commits
+ * offset 5 of the topic `in` and leaves. The gateway may be another release's.
  *
  * @returns `ran`, or the message with which the join was refused.
  */
-export async function runCountingGroup(address: HostPort, offset = 5n): Promise<string> {
+export async function runCountingGroup(address: HostPort, sourceTopics = ['in']): Promise<string> {
+  const fields = { sourceTopics, stateChangelogTopics: [topicInfo(CHANGELOG)] };
+  const options = { groupId: GROUP, topology: topology(sourceSubtopology('0', fields)) };
   const connection = await ClientConnection.open(address, { clientId: 'app' });
   try {
-    const member = new ScriptedMember(connection, { groupId: GROUP, topology: TOPOLOGY });
+    const member = new ScriptedMember(connection, options);
     const joined = await waitFor('the join', async () => {
       const response = await member.join();
       return response.errorCode === ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS ? undefined : response;
@@ -32,7 +30,7 @@ export async function runCountingGroup(address: HostPort, offset = 5n): Promise<
       await member.acknowledge();
       return member.owned.activeTasks.length > 0 || undefined;
     });
-    const partitions = [{ partitionIndex: 0, committedOffset: offset, committedMetadata: 'time' }];
+    const partitions = [{ partitionIndex: 0, committedOffset: 5n }];
     await waitFor('the commit', async () => {
       const { topics } = await connection.request(
         'OffsetCommit',
