@@ -7,6 +7,7 @@ import type { Entry } from '../key-values.ts';
 import { ALL_KEYS, encodeHeader, HEADER_KEY, keyOf, prefixes, toJson } from '../layout.ts';
 import { LevelKeyValues } from '../level/level-key-values.ts';
 import { createStore } from '../recovery/create-store.ts';
+import { withoutKnownTopics } from '../recovery/without-known-topics.ts';
 import { StoreError } from '../store-error.ts';
 import { FIRST_SHARD, requireNoImport, toLayoutValue } from './format.ts';
 import { readJournalPartition } from './journal-partition.ts';
@@ -24,8 +25,9 @@ export async function exportStore(
   const chunks = await readAsLevelEntries(client, clusterId);
   async function* entries(): AsyncGenerator<Entry> {
     for await (const chunk of chunks) {
-      written.add(chunk);
-      yield* chunk;
+      const kept = chunk.map(withoutKnownTopics);
+      written.add(kept);
+      yield* kept;
     }
   }
   await createStore(folder, entries());

@@ -8,6 +8,7 @@ import { ALL_KEYS, encodeMovedHeader, HEADER_KEY, prefixes } from '../layout.ts'
 import type { JournalBounds } from '../level/level-journal.ts';
 import { LevelKeyValues } from '../level/level-key-values.ts';
 import { requireStoppedStore } from '../level/open-level.ts';
+import { withoutKnownTopics } from '../recovery/without-known-topics.ts';
 import { StoreError } from '../store-error.ts';
 import { type StoredAddress, StoredAddresses } from '../stored-addresses.ts';
 import { readShard } from './export-store.ts';
@@ -143,7 +144,7 @@ async function readContents(source: KeyValues, shardCount: number): Promise<Shar
     for (const entry of entries) {
       const [key, value] = entry;
       const shard = shardOfKey(key, shardCount);
-      if (shard !== undefined) shards[shard]?.state.push(entry);
+      if (shard !== undefined) shards[shard]?.state.push(withoutKnownTopics(entry));
       if (key[0] === prefixes.journal || key[0] === prefixes.journalBlocks) values.push(entry);
       if (key[0] !== prefixes.journalPruned) continue;
       const missing = JSON.parse(value.toString('utf8'));

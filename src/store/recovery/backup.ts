@@ -1,11 +1,12 @@
 import { open, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { findTableDamage } from '../integrity/find-damage.ts';
-import type { KeyValues } from '../key-values.ts';
+import type { Entry, KeyValues } from '../key-values.ts';
 import { ALL_KEYS } from '../layout.ts';
 import { damagedError } from '../store-error.ts';
 import { encodeBackup, readBackup, verifyBackup } from './backup-format.ts';
 import { createStore, syncFolder } from './create-store.ts';
+import { withoutKnownTopics } from './without-known-topics.ts';
 
 /** Streams a snapshot of the open store in `folder`. Writes continue meanwhile. */
 export async function* streamBackup(keyValues: KeyValues, folder: string): AsyncGenerator<Buffer> {
@@ -34,6 +35,9 @@ export async function saveBackup(path: string, bytes: AsyncIterable<Buffer>): Pr
 /** Verifies a backup and creates a store from it. Returns the number of entries. */
 export async function restoreBackup(path: string, folder: string): Promise<number> {
   const count = await verifyBackup(path);
-  await createStore(folder, readBackup(path));
+  async function* entries(): AsyncGenerator<Entry> {
+    for await (const entry of readBackup(path)) yield withoutKnownTopics(entry);
+  }
+  await createStore(folder, entries());
   return count;
 }
