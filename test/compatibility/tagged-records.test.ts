@@ -30,6 +30,19 @@ const TOPOLOGY_KEY = bytes('0017 000167');
 /** An array that holds `SUBTOPOLOGY`. */
 const SUBTOPOLOGIES = '02 0230 020261 01 01 01 01 01 00';
 
+const METADATA = {
+  groupEpoch: 2,
+  metadataHash: 3n,
+  validatedTopologyEpoch: -1,
+  lastAssignmentConfigs: [],
+  storedDescriptionTopologyEpoch: -1,
+  failedDescriptionTopologyEpoch: -1,
+};
+const METADATA_KEY = bytes('0011 000167');
+const EPOCH_AND_HASH = '0000 00000002 0000000000000003';
+const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw';
+const TOPIC_ID_BYTES = '000102030405060708090a0b0c0d0e0f';
+
 /** No recorded store has these tagged fields. Never change the bytes, because stores hold them. */
 const CASES = {
   "a topology without others, which is Kafka's record": {
@@ -58,6 +71,57 @@ const CASES = {
       '02 020000 020000 020000 00',
       '00 00',
     ),
+  },
+  'a topology with the previous one': {
+    record: { ...TOPOLOGY, previous: { epoch: 0, subtopologies: [SUBTOPOLOGY] } },
+    key: TOPOLOGY_KEY,
+    value: bytes(
+      `0000 00000001 ${SUBTOPOLOGIES}`,
+      // One tagged field, with the tag 10001, 18 bytes and a struct that is not null.
+      '01 914e 12 01',
+      `00000000 ${SUBTOPOLOGIES} 00`,
+    ),
+  },
+  "a group without known topics, which is Kafka's record": {
+    record: { type: 'groupMetadata', groupId: 'g', value: METADATA },
+    key: METADATA_KEY,
+    value: bytes(EPOCH_AND_HASH, '00'),
+  },
+  'a stopped group with a lost topic and an accepted loss': {
+    record: {
+      type: 'groupMetadata',
+      groupId: 'g',
+      value: {
+        ...METADATA,
+        knownTopics: {
+          topics: [
+            { name: 'c', topicId: TOPIC_ID, isLost: true, acceptedUntilMs: 0 },
+            { name: 'r', topicId: TOPIC_ID, isLost: false, acceptedUntilMs: 258 },
+          ],
+          offsetsAtStop: [{ name: 'a', topicId: TOPIC_ID, digest: -2n }],
+          isReset: false,
+        },
+      },
+    },
+    key: METADATA_KEY,
+    value: bytes(
+      EPOCH_AND_HASH,
+      // One tagged field, with the tag 10000, 88 bytes and a struct that is not null.
+      '01 904e 58 01',
+      `03 0263 ${TOPIC_ID_BYTES} 01 0000000000000000 00`,
+      `0272 ${TOPIC_ID_BYTES} 00 0000000000000102 00`,
+      `02 0261 ${TOPIC_ID_BYTES} fffffffffffffffe 00`,
+      '00 00',
+    ),
+  },
+  'a group that was reset, and whose offsets are unknown': {
+    record: {
+      type: 'groupMetadata',
+      groupId: 'g',
+      value: { ...METADATA, knownTopics: { topics: [], offsetsAtStop: null, isReset: true } },
+    },
+    key: METADATA_KEY,
+    value: bytes(EPOCH_AND_HASH, '01 904e 05 01', '01 00 01 00'),
   },
   'a member that has borrowed an identity, as release 3a794f68 wrote it': {
     record: {

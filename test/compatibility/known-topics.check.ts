@@ -1,0 +1,129 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import type { Group } from '../../machines/model/group.ts';
+import { NO_KNOWN_TOPICS } from '../../machines/model/known-topics.ts';
+import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
+import { extended } from '../support/extended.ts';
+import { FakeIo } from '../support/fake-io.ts';
+import { CHANGELOG, GROUP, runCountingGroup } from '../support/gateway/counting-group.ts';
+import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
+import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
+import { waitFor } from '../support/wait-for.ts';
+
+const LOST = 'A changelog was deleted';
+
+for (const store of ['level', 'kafka']) extended(() => describeStore(store), store === 'kafka');
+
+function describeStore(store: string): void {
+  describe(`the known topics of a group, with store=${store} and the last release`, () => {
+    let folder: string;
+    let deployment: FakeDeployment;
+
+    before(function () {
+      skipWithoutRelease(this);
+      return releasedMainFile();
+    });
+    beforeEach(async () => {
+      folder = await mkdtemp(join(tmpdir(), 'headgate-'));
+      deployment = await FakeDeployment.open({
+        store,
+        'data.dir': folder,
+        'group.streams.initial.rebalance.delay.ms': '0',
+      });
+    });
+    afterEach(async () => {
+      await deployment.close();
+      await rm(folder, { recursive: true });
+    });
+
+    async function withRelease(work: (address: HostPort) => Promise<void>): Promise<void> {
+      const flags = Object.entries(deployment.settings).map((entry) => `--set=${entry.join('=')}`);
+      const args = ['serve', '--port=0', '--admin-port=off', ...flags];
+      const released = new HeadgateProcess(args, [], await releasedMainFile());
+      try {
+        await work(await released.ready());
+      } finally {
+        await released.kill('SIGTERM');
+      }
+    }
+
+    /** Starts this build, runs the group once for each list of inputs, and returns the group before and after. */
+    async function upgrade(...versions: string[][]): Promise<{ loaded?: Group; stopped?: Group }> {
+      const { coordinator, address, stop } = await deployment.start();
+      await deployment.balanced(1);
+      const read = () => coordinator.view(GROUP)?.group;
+      const loaded = read();
+      for (const inputs of versions) {
+        expect(await runCountingGroup(address, inputs)).to.equal('ran');
+        await waitFor('the stop', async () => read()?.knownTopics.offsetsAtStop ?? undefined);
+      }
+      const stopped = read();
+      await stop();
+      return { ...(loaded && { loaded }), ...(stopped && { stopped }) };
+    }
+
+    async function expectToNoticeALoss(): Promise<void> {
+      deployment.cluster.topics.delete(CHANGELOG);
+      expect(await runCountingGroup((await deployment.start()).address)).to.contain(LOST);
+    }
+
+    async function groups(address: HostPort, line: string): Promise<string> {
+      const io = new FakeIo();
+      const args = ['groups', ...line.split(' '), `--bootstrap=${formatHostPort(address)}`];
+      expect(await io.run(...args), io.errors).to.equal(0);
+      return io.output;
+    }
+
+    async function reset(address: HostPort): Promise<void> {
+      await groups(address, `reset-offsets ${GROUP} --all-input-topics --to-earliest --execute`);
+      deployment.cluster.topics.delete(CHANGELOG);
+    }
+
+    const run = async (address: HostPort) =>
+      void expect(await runCountingGroup(address)).to.equal('ran');
+
+    it('are skipped by the release, which drops them only when it changes the group', async () => {
+      deployment.cluster.setTopic('more', 2);
+      const { stopped } = await upgrade(['in', 'more'], ['in']);
+      expect(stopped?.previousTopology?.subtopologies[0]?.sourceTopics).to.include('more');
+      expect(stopped?.knownTopics.topics.map(({ name }) => name)).to.have.members([
+        'in',
+        CHANGELOG,
+      ]);
+      await withRelease(async (address) => {
+        expect(await groups(address, `describe ${GROUP} --json`)).to.contain(CHANGELOG);
+      });
+      expect((await upgrade()).loaded).to.deep.equal(stopped);
+      await withRelease(run);
+      expect((await upgrade()).loaded?.knownTopics).to.deep.equal(NO_KNOWN_TOPICS);
+    });
+
+    it('are the present ones for a group that the release has created', async () => {
+      await withRelease(run);
+      deployment.cluster.topics.delete(CHANGELOG);
+      await upgrade(['in']);
+      await expectToNoticeALoss();
+    });
+
+    it('stop nothing after a reset and a start under the release', async () => {
+      await upgrade(['in']);
+      await withRelease(async (address) => {
+        await reset(address);
+        await run(address);
+      });
+      await upgrade(['in']);
+      await expectToNoticeALoss();
+    });
+
+    it('stop nothing after a reset under the release without a start', async () => {
+      const { stopped } = await upgrade(['in']);
+      await withRelease(reset);
+      const { loaded } = await upgrade(['in']);
+      expect(loaded?.knownTopics).to.deep.equal(stopped?.knownTopics);
+      await expectToNoticeALoss();
+    });
+  });
+}
