@@ -11,15 +11,23 @@ import { releasedLibraryJar } from '../../support/released-build.ts';
 /** A release of Kafka Streams, with the library of this checkout or that of Headgate's last release. */
 type Client = { readonly version: string; readonly hasReleasedLibrary?: boolean };
 
+/** A release of Kafka, with further settings of the broker. */
+export type Broker = {
+  readonly version: string;
+  readonly settings?: Record<string, string | number>;
+};
+
 /** Starts a broker, and a JVM for each release of Kafka Streams. */
-export function useCluster(brokerVersion: string, ...clients: readonly (string | Client)[]) {
+export function useCluster(broker: string | Broker, ...clients: readonly (string | Client)[]) {
+  const { version: brokerVersion, settings }: Broker =
+    typeof broker === 'string' ? { version: broker } : broker;
   const clusters: Cluster[] = [];
   let kafka: RealBroker | undefined;
   let folder: string | undefined;
   before(async function () {
     requireKafka(this);
     folder = mkdtempSync(join(tmpdir(), 'headgate-direct-'));
-    kafka = await startKafka(brokerVersion);
+    kafka = await startKafka(brokerVersion, settings);
     for (const wanted of clients) {
       const { version, hasReleasedLibrary }: Client =
         typeof wanted === 'string' ? { version: wanted } : wanted;

@@ -40,6 +40,7 @@ import org.apache.kafka.streams.state.WindowStore;
  * edits            an array of {@link Edit}s, such as ["filter", "table-join"]
  * storeName        the name of the base's count, whatever "named" says
  * repartitionName  the same for the repartition topic before that count
+ * secondStoreName  the same for the count of in2
  * joinStoreNames   the same for the two stores of the join in "windows"
  * partitions       the partition count of the edit "repartition", by default that of its input
  * in2, out2        the input and the output that edits add
@@ -238,7 +239,7 @@ final class DslCatalogue {
     }
 
     private void countSecondInput() {
-        builder.<String, String>stream(in2).groupByKey().count(keyValueStore(name("second")))
+        builder.<String, String>stream(in2).groupByKey().count(keyValueStore(options.path("secondStoreName").asText(name("second"))))
             .toStream().mapValues(count -> count.toString()).to(out2);
     }
 

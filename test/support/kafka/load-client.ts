@@ -7,6 +7,8 @@ type Line = {
   readonly failure?: string;
   readonly event?: string;
   readonly applicationId?: string;
+  /** The exception that has ended a thread, and its causes. */
+  readonly error?: string;
   readonly task?: string;
   /** A changelog partition, and the number of records restored from it. */
   readonly partition?: string;

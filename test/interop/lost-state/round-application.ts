@@ -1,0 +1,191 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { expect } from 'chai';
+import {
+  DirectApplication,
+  EXACTLY_ONCE,
+  type Options,
+  PARTITIONS,
+  withoutLibrary,
+} from '../../support/direct/direct-application.ts';
+import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
+import { HeadgateProcess, mainFile } from '../../support/headgate-process.ts';
+import { waitFor } from '../../support/wait-for.ts';
+import type { Site } from './site.ts';
+
+/** A round is one record for each of these keys. */
+export const KEYS: readonly string[] = Array.from({ length: 12 }, (_, index) => `k${index}`);
+const DAY_MS = 86_400_000;
+const WAIT_MS = 100_000;
+
+export type Variant = {
+  readonly mode: 'gateway' | 'direct';
+  readonly guarantee: 'at-least-once' | 'exactly-once';
+};
+/** The values of each key in a topic, in order. A key without records is absent. */
+export type Values = Readonly<Record<string, readonly string[]>>;
+type Round = { readonly topic?: string; readonly keyCount?: number; readonly ageDays?: number };
+
+/** Returns the same values for every key. */
+export function everyKey(...values: readonly (string | number)[]): Values {
+  return Object.fromEntries(
+    values.length === 0 ? [] : KEYS.map((key) => [key, values.map(String)]),
+  );
+}
+
+export function recordCount(values: Values): number {
+  return Object.values(values).flat().length;
+}
+
+/**
+ * An application that gets its input in rounds, so that every output record can be compared. It
+ * commits at least every second. Instances with the same name share a state directory.
+ */
+export class RoundApplication extends DirectApplication {
+  readonly secondInput = `${this.id}-in2`;
+  readonly secondOutput = `${this.id}-out2`;
+  /** The options of `StreamsApp.java` with which instances start from now on. */
+  version: Options;
+  readonly #site: Site;
+  readonly #partitions: number;
+  readonly #instances = new Set<string>();
+
+  constructor(id: string, site: Site, { mode, guarantee }: Variant, version: Options = {}) {
+    const config = {
+      ...(guarantee === 'exactly-once'
+        ? { ...EXACTLY_ONCE, ...LONG_TRANSACTIONS }
+        : { 'commit.interval.ms': 1_000 }),
+      ...(mode === 'gateway' && withoutLibrary(site.coordinator.bootstrap)),
+    };
+    super(id, site.cluster, site.coordinator, { config, in2: `${id}-in2`, out2: `${id}-out2` });
+    this.version = version;
+    this.#site = site;
+    this.#partitions = version.tasks ?? PARTITIONS;
+  }
+
+  /** Creates topics that keep their records, whatever the timestamps. */
+  override async createTopics(
+    names: readonly string[] = [this.input, this.output, this.secondInput, this.secondOutput],
+  ): Promise<void> {
+    const topics = Object.fromEntries(names.map((name) => [name, this.#partitions]));
+    await this.cluster.client.call('createTopics', { topics, config: { 'retention.ms': -1 } });
+  }
+
+  async deleteTopics(...topics: readonly string[]): Promise<void> {
+    await this.cluster.client.call('deleteTopics', { topics });
+  }
+
+  /** Returns the names of the application's existing internal topics. */
+  async internalTopics(): Promise<readonly string[]> {
+    const topics = (await this.cluster.client.call('topics', { prefix: `${this.id}-` })) as object;
+    return Object.keys(topics).filter((name) => /-(changelog|repartition)$/.test(name));
+  }
+
+  override async start(name: string, overrides: Options = {}): Promise<void> {
+    this.#instances.add(name);
+    await super.start(name, { ...this.version, stateDir: this.#stateDirOf(name), ...overrides });
+  }
+
+  override async close(name: string): Promise<void> {
+    if (this.#instances.delete(name)) await super.close(name);
+  }
+
+  /** Closes all instances, also those that have failed, and waits until the group is empty. */
+  async stopAll(): Promise<void> {
+    await Promise.all([...this.#instances].map((name) => this.close(name)));
+    await this.group('no members', ({ state }) => state === 'Empty');
+  }
+
+  /** Waits until an instance is a member, or a thread of the application has failed. */
+  async joinsOrFails(name: string): Promise<void> {
+    await this.group(
+      `${name} to join`,
+      ({ members }) =>
+        members.some(({ clientId }) => clientId.startsWith(`${this.id}-${name}-`)) ||
+        this.events('uncaught').length > 0,
+    );
+  }
+
+  /** Waits until a thread fails, and returns the line of the application's log that has the cause. */
+  async failure(): Promise<string> {
+    const { error = '' } = await this.waitFor('a failure', async () => this.events('uncaught')[0]);
+    // The event lists the causes, each as "class: message".
+    const message = error.replace(/^(.* <- )?[\w.]+: /s, '');
+    return this.waitFor(`"${message}" in the log`, async () =>
+      this.cluster.client.log.find((each) => each.includes(message)),
+    );
+  }
+
+  deleteLocalState(...names: readonly string[]): void {
+    for (const name of names) rmSync(this.#stateDirOf(name), { recursive: true, force: true });
+  }
+
+  /** Writes one round for each value, by default to the first input. */
+  async write(
+    values: readonly (string | number)[],
+    { topic = this.input, keyCount = KEYS.length, ageDays }: Round = {},
+  ): Promise<void> {
+    const time = ageDays === undefined ? { now: true } : { ts: -ageDays * DAY_MS, step: 0 };
+    const round = { topic, count: keyCount, keys: keyCount, ...time };
+    for (const value of values) await this.cluster.client.call('produce', { ...round, value });
+  }
+
+  /** Writes rounds, and waits until the application has committed the end of their topic. */
+  async process(values: readonly (string | number)[], round: Round = {}): Promise<void> {
+    await this.write(values, round);
+    await this.commitsEnd(round.topic);
+  }
+
+  /** Waits until the end of an input is committed on the brokers. */
+  async commitsEnd(topic = this.input): Promise<void> {
+    const { client } = this.cluster;
+    const ends = await client.call('endOffsets', { topic });
+    await this.waitFor(`the commit of ${topic}`, async () => {
+      const fields = { group: this.id, kind: 'consumer' };
+      const offsets = (await client.call('offsets', fields)) as Record<string, number>;
+      const committed = (ends as number[]).map((_, index) => offsets[`${topic}-${index}`] ?? 0);
+      return isDeepStrictEqual(committed, ends);
+    });
+  }
+
+  /** Reads the committed records of a topic to its end, once it has at least this many. */
+  async values(topic = this.output, atLeast = 0): Promise<Values> {
+    const fields = { topic, atLeast, timeoutMs: WAIT_MS };
+    return (await this.cluster.client.call('values', fields)) as Values;
+  }
+
+  /** Waits for the expected number of records, and compares all of them. */
+  async expectValues(expected: Values, topic = this.output): Promise<void> {
+    expect(await this.values(topic, recordCount(expected)), topic).to.deep.equal(expected);
+  }
+
+  /** Runs `headgate` with these arguments against the site, and returns its status and output. */
+  async command(...args: readonly string[]): Promise<{ code: unknown; output: string }> {
+    const environment = { HEADGATE_ADMIN: this.#site.coordinator.admin };
+    const child = new HeadgateProcess(args, [], mainFile, environment);
+    const code = await child.exited;
+    return { code, output: [...child.out, ...child.err].join('\n') };
+  }
+
+  /** Like {@link command}, but the command must succeed. */
+  async headgate(...args: readonly string[]): Promise<string> {
+    const { code, output } = await this.command(...args);
+    expect(code, `headgate ${args.join(' ')}: ${output}`).to.equal(0);
+    return output;
+  }
+
+  /** Polls twice a second. A timeout shows the problems of the instances. */
+  waitFor<T>(description: string, poll: () => Promise<T | false | undefined>): Promise<T> {
+    return waitFor(`${description} of ${this.id}`, poll, {
+      timeoutMs: WAIT_MS,
+      pause: () => sleep(500),
+      details: () => this.problems().join('\n'),
+    });
+  }
+
+  #stateDirOf(name: string): string {
+    return join(this.cluster.folder, `${this.id}-${name}`);
+  }
+}
