@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
-import { errorOf, GroupFixture } from '../support/machines/group-fixture.ts';
+import { droppedRepartitionTopics } from '../../machines/topology/conflicts.ts';
+import { GuardedGroup } from '../support/machines/guarded-group.ts';
 import { kafkaTool } from '../support/oracle.ts';
 import { requireKafka } from '../support/prerequisites.ts';
 import { DSL_CHANGES, type DslChange, type Outcome } from './dsl-changes.ts';
@@ -43,15 +44,20 @@ async function derive(versions: readonly string[]): Promise<ReadonlyMap<string, 
 }
 
 /** A group in direct mode, in which the member `old` runs all tasks of a topology. */
-class RunningGroup extends GroupFixture {
+class RunningGroup extends GuardedGroup {
   constructor(topology: Topology) {
-    super({ in: PARTITIONS });
+    super();
     this.coordinator.verifiesRecords = false;
-    for (const name of ['in2', 'right']) this.coordinator.setTopic(name, PARTITIONS);
+    for (const name of ['in', 'in2', 'right']) this.#createWith(name, PARTITIONS);
     for (const name of ['old', 'new']) this.directMembers.add(name);
-    expect(errorOf(this.start('old', topology, 0))).to.equal('NONE');
+    expect(this.deploy('old', topology, 0)).to.equal(null);
     this.settle('old');
     expect(this.group.state).to.equal('Stable');
+    for (const { stateChangelogTopics } of topology.subtopologies) {
+      for (const { name, topicConfigs } of stateChangelogTopics)
+        this.configs.set(name, new Map(topicConfigs.map(({ key, value }) => [key, value])));
+    }
+    this.offsets.set('in', 1n);
   }
 
   get group() {
@@ -59,28 +65,51 @@ class RunningGroup extends GroupFixture {
   }
 
   /** Joins, creates the internal topics that the coordinator asks for, and retries if told to. */
-  start(name: string, topology: Topology, epoch: number) {
-    const send = () => this.join(name, { with: { topology: { ...topology, epoch } } });
-    const response = send();
+  deploy(name: string, topology: Topology, epoch: number): string | null {
+    const error = this.start(name, { ...topology, epoch });
     for (const topic of this.coordinator.createdTopics.splice(0)) {
       const [topicName = '', partitions] = topic.split(':');
-      this.coordinator.setTopic(topicName, Number(partitions));
+      this.#createWith(topicName, Number(partitions));
     }
-    return errorOf(response) === 'COORDINATOR_LOAD_IN_PROGRESS' ? send() : response;
+    const mustRetry = error?.startsWith('COORDINATOR_LOAD_IN_PROGRESS');
+    return mustRetry ? this.start(name, { ...topology, epoch }) : error;
   }
+
+  #createWith(name: string, partitions: number): void {
+    this.create(name);
+    this.coordinator.setTopic(name, partitions);
+  }
+}
+
+/** Follows the manual's full stop, after which the old version must be able to start again. */
+function startsAfterFullStop(running: Topology, next: Topology): boolean {
+  const fixture = new RunningGroup(running);
+  const dropped = droppedRepartitionTopics(running, next);
+  const runs = (name: string, topology: Topology): boolean => {
+    if (fixture.deploy(name, topology, 0) !== null) return false;
+    fixture.settle(name);
+    return fixture.group.state === 'Stable';
+  };
+  fixture.stop(dropped);
+  for (const name of dropped) fixture.delete(name);
+  const starts = runs('new', next);
+  fixture.stop();
+  expect(runs('old', running), 'the rollback').to.equal(true);
+  return starts;
 }
 
 function judge(running: Topology, next: Topology): Outcome {
   const fixture = new RunningGroup(running);
-  const needsEpoch = errorOf(fixture.start('new', next, 0)) !== 'NONE';
+  const needsEpoch = fixture.deploy('new', next, 0) !== null;
   if (!needsEpoch) fixture.leave('new');
   const before = fixture.group;
-  const response = fixture.start('new', next, 1);
-  if (needsEpoch && errorOf(response) === 'STREAMS_INVALID_TOPOLOGY') {
+  const error = fixture.deploy('new', next, 1);
+  const startsAlone = startsAfterFullStop(running, next);
+  if (needsEpoch && error?.startsWith('STREAMS_INVALID_TOPOLOGY:')) {
     expect(fixture.group).to.deep.equal(before);
-    return 'refused';
+    return startsAlone ? 'stops' : 'refused';
   }
-  expect(errorOf(response), response?.errorMessage ?? '').to.equal('NONE');
+  expect({ error, startsAlone }).to.deep.equal({ error: null, startsAlone: true });
   fixture.settle('old', 'new');
   fixture.leave('old');
   fixture.settle('new');

@@ -1,8 +1,11 @@
 /** Everyday changes to the applications of `DslCatalogue.java`, and what becomes of each as an update. */
 
 export type Base = 'copy' | 'count' | 'windows';
-/** `same` needs no new epoch, `rolls` rolls out, and `warns` rolls out with a warning. */
-export type Outcome = 'same' | 'rolls' | 'warns' | 'refused';
+/**
+ * `same` needs no new epoch, `rolls` rolls out, and `warns` rolls out with a warning. `stops` needs a
+ * full stop, in which any dropped repartition topic is deleted, and `refused` does not run even then.
+ */
+export type Outcome = 'same' | 'rolls' | 'warns' | 'stops' | 'refused';
 /** The outcome of a change, and that of its reverse if it is another. */
 export type Outcomes = Outcome | `${Outcome}, back ${Outcome}`;
 /** The options of `DslCatalogue.java` and `StreamsApp.java` that make up a version. */
@@ -38,7 +41,7 @@ const shifts = (outcomes: Outcomes) => ({
   generated: { copy: outcomes, ...stateful('refused') },
 });
 /** Stale members would keep writing to a repartition topic that the reverse no longer reads. */
-const ONE_WAY = 'rolls, back refused';
+const ONE_WAY = 'rolls, back stops';
 
 export const DSL_CHANGES: readonly DslChange[] = [
   { title: 'a filter after the source', to: edits('filter'), ...shifts('same') },
@@ -52,7 +55,7 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: 'an unnamed count, inserted first',
     to: edits('first-count'),
     named: all('rolls'),
-    generated: { copy: 'rolls', count: 'warns', windows: 'refused' },
+    generated: { copy: 'rolls', ...stateful('refused') },
   },
   { title: 'a last pipeline that copies', to: edits('appended-copy'), ...always(all('rolls')) },
   {
@@ -65,12 +68,18 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: 'two aggregations by a new key, added last',
     to: edits('two-groupings'),
     named: all(ONE_WAY),
-    generated: { copy: ONE_WAY, ...stateful('warns, back refused') },
+    generated: { copy: ONE_WAY, ...stateful('warns, back stops') },
   },
-  { title: 'a first pipeline', to: edits('prepended'), ...always(all('refused')) },
-  { title: 'a global table, declared first', to: edits('first-global'), ...always(all('refused')) },
+  { title: 'a first pipeline', to: edits('prepended'), ...shifts('stops') },
+  { title: 'a global table, declared first', to: edits('first-global'), ...shifts('stops') },
   { title: 'a global table, joined last', to: edits('global-join'), ...always(all('same')) },
-  { title: 'another input topic', to: edits('other-input'), ...always(all('rolls')) },
+  {
+    // The subtopology of the windows keeps the other input of its join.
+    title: 'another input topic',
+    to: edits('other-input'),
+    named: all('rolls'),
+    generated: { copy: 'rolls', count: 'refused', windows: 'rolls' },
+  },
   { title: 'a merged input', to: edits('merge'), ...shifts('rolls') },
   { title: 'a table join by the same key', to: edits('lookup'), ...shifts('rolls') },
   {
@@ -82,7 +91,7 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: 'that table join replaced by a global table',
     from: edits('table-join'),
     to: edits('global-join'),
-    ...always(all('refused, back rolls')),
+    ...always(all('stops, back rolls')),
   },
   { title: 'a foreign-key join', to: edits('foreign-key-join'), ...always(all(ONE_WAY)) },
   { title: 'a join made a leftJoin', to: edits('left-join'), ...always({ windows: 'warns' }) },
@@ -103,12 +112,13 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: "a store's first name",
     to: { storeName: 'counts' },
     named: {},
-    generated: { count: 'warns', windows: 'refused' },
+    generated: { count: 'warns', windows: 'stops' },
   },
   {
     title: 'a repartition after the source',
     to: edits('repartition'),
-    ...always({ copy: ONE_WAY, ...stateful('refused') }),
+    named: { copy: ONE_WAY, ...stateful('stops') },
+    generated: { copy: ONE_WAY, ...stateful('refused') },
   },
   {
     title: "a repartition topic's present partition count, made explicit",
@@ -134,7 +144,8 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: 'optimization that merges two repartition topics',
     from: edits('two-groupings'),
     to: optimized('two-groupings'),
-    ...always(all('refused')),
+    named: all('stops'),
+    generated: all('refused'),
   },
   {
     title: 'a filter, with the former name for the store',

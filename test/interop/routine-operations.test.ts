@@ -108,12 +108,19 @@ describe('routine operations on a real application with default settings', funct
     const { error } = await early.waitFor('the rejection', () =>
       early.lines.find(({ event }) => event === 'uncaught'),
     );
-    expect(error).to.match(/subtopology "1" was removed.*is idle, and stop all instances/);
+    expect(error).to.match(
+      /subtopology "1" was removed.*is idle, stop all instances, and then delete the dropped topic/,
+    );
     await app.stop('early');
   });
 
   it('redeploys with a changed topology and resumes from the committed offsets', async () => {
     await Promise.all([app.stop('a'), app.stop('b')]);
+    const { code, output } = await kafkaTool('org.apache.kafka.tools.TopicCommand', [
+      ...['--bootstrap-server', bootstrap],
+      ...['--delete', '--topic', `${GROUP_ID}-regroup-repartition`],
+    ]);
+    expect(code, output).to.equal(0);
     await app.produce(1);
     app.start('a', 'stateless', 'copies');
     await app.balanced(PARTITIONS);

@@ -22,6 +22,7 @@ const AT_LEAST_ONCE: Options = {
 };
 const DROPS_TOPIC =
   /drops a repartition topic.*Keep that topic.*stop the input, wait until .* is idle/;
+const DELETION_AFTER_STOP = /stop all instances, and then delete the dropped topic/g;
 
 type ByKey = Record<string, number>;
 type Digest = Awaited<ReturnType<DirectApplication['digest']>>;
@@ -77,7 +78,7 @@ async function rollOut(running: Running, version: Version, warning?: RegExp): Pr
   if (warning) expect(doubts[0]?.text).to.match(warning);
 }
 
-/** Expects that only the new instance stops, and that nothing advises a change to a topic. */
+/** Expects that only the new instance stops, and that nothing advises a change to a topic in use. */
 async function expectRefusal(running: Running, version: Version, error: RegExp): Promise<void> {
   const { app, rollout } = running;
   const expectUndisturbed = await watchGroup(app, rollout);
@@ -86,7 +87,8 @@ async function expectRefusal(running: Running, version: Version, error: RegExp):
   const failure = await rollout.failureOf({ ...version, options });
   expect(failure).to.match(error);
   const advice = (await findingsOf(running)).map(({ advice }) => advice);
-  expect([failure, ...advice].join('\n')).not.to.match(/\b(correct|delete|increase)\b/i);
+  const whileRunning = [failure, ...advice].join('\n').replace(DELETION_AFTER_STOP, '');
+  expect(whileRunning).not.to.match(/\b(correct|delete|increase)\b/i);
   await expectUndisturbed();
 }
 

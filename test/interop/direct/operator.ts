@@ -11,6 +11,7 @@ import type {
 } from '../../support/direct/direct-application.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitFor } from '../../support/wait-for.ts';
+import { blockWith } from '../lag/remedies.ts';
 
 export const NEW_SAMPLE_MS = 30_000;
 const WAIT = { timeoutMs: 300_000, pause: () => sleep(5_000) };
@@ -19,11 +20,13 @@ const WAIT = { timeoutMs: 300_000, pause: () => sleep(5_000) };
 export class Operator {
   readonly #app: DirectApplication;
   readonly #admin: string;
+  readonly #bootstrap: string;
   readonly #running = new Set<string>();
 
-  constructor(app: DirectApplication, { admin }: Coordinator) {
+  constructor(app: DirectApplication, { admin, bootstrap }: Coordinator) {
     this.#app = app;
     this.#admin = admin;
+    this.#bootstrap = bootstrap;
   }
 
   /** Starts instances, and waits until they are members and the application processes. */
@@ -44,6 +47,21 @@ export class Operator {
   async stopAll(): Promise<void> {
     await this.stop(...this.#running);
     await this.sees(['list'], new RegExp(`${this.#app.id} .*Empty`));
+  }
+
+  /** Deletes a dropped repartition topic, after the second check that the manual asks for. */
+  async deleteDroppedTopic(name: string): Promise<void> {
+    await this.stopInputAndWait();
+    await this.#app.cluster.client.call('deleteTopics', { topics: [`${this.#app.id}-${name}`] });
+  }
+
+  /** Runs the manual's commands for a reset. */
+  async reset(): Promise<void> {
+    for (const line of blockWith('delete-internal-topics').trim().split('\n')) {
+      const [, ...args] = line.trim().replace('orders', this.#app.id).split(' ');
+      const command = new HeadgateProcess([...args, '--bootstrap-server', this.#bootstrap]);
+      expect(await command.exited, [...command.out, ...command.err].join('\n')).to.equal(0);
+    }
   }
 
   deleteLocalState(...names: readonly string[]): void {

@@ -9,7 +9,6 @@ import {
   PARTITIONS,
 } from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
-import { kafkaTool } from '../../support/oracle.ts';
 import { NEW_SAMPLE_MS, Operator } from './operator.ts';
 import { Rollout } from './rollout.ts';
 import { defineScenarios, EOS, type Scenario } from './scenarios.ts';
@@ -58,6 +57,7 @@ const GLOBAL_TABLE = procedure(
     await app.update(paused, { paused: false });
     await operator.stopInputAndWait();
     await operator.stopAll();
+    await operator.deleteDroppedTopic('customer-repartition');
     operator.deleteLocalState('a', 'b');
     await operator.start(['a', 'b'], 0, { edits: ['global-join'] });
     await resumeInput(app);
@@ -197,7 +197,7 @@ const PARTITION_COUNT = procedure(
   'count',
   'raises the partition count of a repartition topic, and lowers it with a reset',
   { base: 'count', edits: ['repartition'], partitions: 2 },
-  async (app, operator, { bootstrap }) => {
+  async (app, operator) => {
     await operator.stopInputAndWait();
     await operator.stopAll();
     for (const name of ['spread-repartition', 'counts-changelog'])
@@ -207,11 +207,7 @@ const PARTITION_COUNT = procedure(
     await operator.expectEveryRecord();
 
     await operator.stopAll();
-    const { code, output } = await kafkaTool('org.apache.kafka.tools.StreamsResetter', [
-      ...['--bootstrap-server', bootstrap, '--application-id', app.id],
-      ...['--input-topics', app.input],
-    ]);
-    expect(code, output).to.equal(0);
+    await operator.reset();
     operator.deleteLocalState('a', 'b');
     await operator.start(['a', 'b'], 0);
     const inputs = await operator.endInput();

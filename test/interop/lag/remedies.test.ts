@@ -14,7 +14,7 @@ import { requireKafka } from '../../support/prerequisites.ts';
 import { WireClient } from '../../support/server/wire-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { NEW_SAMPLE_MS } from '../direct/operator.ts';
-import type { Addresses, Application } from './application.ts';
+import { type Addresses, Application } from './application.ts';
 import {
   blockWith,
   commits,
@@ -107,6 +107,71 @@ const HANGING = underBothGuarantees(
   },
 );
 
+/** Waits until an instance has stopped with an error, closes it, and returns the error. */
+async function refusalOf(app: Application, name: string): Promise<string> {
+  const { client } = app.rig;
+  const failure = await client.waitFor('the refusal', () =>
+    client.lines.find((line) => line.event === 'uncaught' && line.applicationId === app.id),
+  );
+  await app.close(name);
+  return JSON.stringify(failure);
+}
+
+/** Returns the distinct last counts of all keys, once the output has exactly this many records. */
+async function lastCounts(app: Application, records: number): Promise<readonly string[]> {
+  const fields = { topic: app.output, atLeast: records, quietMs: 3_000, timeoutMs: 100_000 };
+  const digest = await app.rig.client.call('digest', fields);
+  expect(digest).to.include({ records });
+  const { keys } = digest as { keys: Record<string, { last: string }> };
+  return [...new Set(Object.values(keys).map(({ last }) => last))];
+}
+
+const RESET = underBothGuarantees(
+  'reset',
+  'resets an application, and spares one whose id begins with its own',
+  async (app, { start }) => {
+    const neighbour = new Application(app.rig, `${app.id}-eu`);
+    const uncached = { shape: 'keyed', config: { 'statestore.cache.max.bytes': 0 } };
+    await neighbour.createTopics();
+    for (const each of [app, neighbour]) await produceRange(each, 0, 100);
+    await Promise.all([start('a', { shape: 'count' }), neighbour.start('a', uncached)]);
+    for (const each of [app, neighbour]) {
+      await expectEachOnce(each, 100);
+      await stopLast(each, 'a');
+    }
+    const commands = blockWith('delete-internal-topics');
+    await follow(app, commands.replaceAll(' --execute', ''));
+    await follow(app, commands);
+    await produceRange(neighbour, 0, 100);
+    // An instance with another name has an empty state directory.
+    await Promise.all([start('b', { shape: 'count' }), neighbour.start('b', uncached)]);
+    expect(await lastCounts(app, 200)).to.deep.equal(['1']);
+    expect(await lastCounts(neighbour, 200)).to.deep.equal(['2']);
+    await neighbour.close('b');
+  },
+);
+
+const LOST_TOPIC = (['accept-loss', 'delete-internal-topics'] as const).flatMap((command) =>
+  underBothGuarantees(
+    command,
+    `starts again after the loss of a changelog with the steps that have ${command}`,
+    async (app, { start }) => {
+      await produceRange(app, 0, 100);
+      await start('a');
+      await expectEachOnce(app, 100);
+      await stopLast(app, 'a');
+      await app.rig.client.call('deleteTopics', { topics: [`${app.id}-counts-changelog`] });
+      await produceRange(app, 0, 100);
+      await start('b');
+      expect(await refusalOf(app, 'b')).to.include('A changelog was deleted');
+      await follow(app, blockWith(command));
+      await start('b');
+      const [records, count] = command === 'accept-loss' ? [200, '1'] : [300, '2'];
+      expect(await lastCounts(app, records)).to.deep.equal([count]);
+    },
+  ),
+);
+
 const FULL_STOP = underBothGuarantees(
   'stop',
   'drops a repartition topic in a full stop without a warning, after it notices a late record',
@@ -125,8 +190,9 @@ const FULL_STOP = underBothGuarantees(
     await expectEachOnce(app, 101);
     await stopLast(app, 'a');
     expect(await lagAfterWait()).to.include('is idle');
+    await start('a', { shape: 'count', regroup: 'renamed' });
+    expect(await refusalOf(app, 'a')).to.include('#dropping-a-repartition-topic');
     await follow(app, blockWith('--delete --topic'));
-    await sleep(15_000);
     await start('a', { shape: 'count', regroup: 'renamed' });
     await app.running();
     await produceRange(app, 100, 200);
@@ -340,9 +406,13 @@ function defineSuite(
 extendedSuite("the manual's remedies", () => {
   defineSuite(
     'on one broker',
-    [BATCHES, ...HASTY_DEPLOYMENT, ...FULL_STOP, ...BAD_RECORD, ...HANGING, ...BEYOND_END],
+    [BATCHES, ...HASTY_DEPLOYMENT, ...BAD_RECORD, ...HANGING, ...BEYOND_END],
     // The verification prevents hanging transactions.
     () => startKafka(KAFKA_VERSION, { 'transaction.partition.verification.enable': 'false' }),
+  );
+
+  defineSuite('for deleted topics', [...FULL_STOP, ...RESET, ...LOST_TOPIC], () =>
+    startKafka(KAFKA_VERSION),
   );
 
   // After one minute, the offsets would expire before the diagnosis warns of the empty group.

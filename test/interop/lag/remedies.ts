@@ -13,7 +13,7 @@ import type { Scenario } from './scenarios.ts';
 const COMMANDS = `set -e
 headgate() {
   case $2 in
-    reset-offsets) "$NODE" "$MAIN" "$@" --bootstrap-server "$GATEWAY" ;;
+    reset-offsets | delete-internal-topics) "$NODE" "$MAIN" "$@" --bootstrap-server "$GATEWAY" ;;
     *) "$NODE" "$MAIN" "$@" --admin "$ADMIN" ;;
   esac
 }
