@@ -9,6 +9,8 @@
  * - A *search* reads the log from the group's position, to find the first record that is waiting.
  * - A *gap* is the range from the first offset that is not accounted for to the log's start. A short gap
  *   may have held only transaction markers, so it counts only if a search had found a record in it.
+ *   In a stopped group, a short gap also counts if it was deleted before it could be searched. A marker
+ *   has the broker's time, so retention removes only records with old timestamps that soon.
  * - A *jump* is a commit that advanced unusually far. If the consumer skips a gap and commits between two
  *   samples, the jump is the only trace of that gap.
  *
@@ -26,6 +28,8 @@ import type { RecordSearch } from './ports.ts';
 
 /** A range of up to this many offsets may hold only transaction markers, and no records. */
 export const MARKERS_MAX = 8;
+/** An operator can delete an aborted record and its marker before they have been searched. */
+const FRESH_MARKERS_MAX = 2;
 /** A commit is a jump if it advances by more than this multiple of the previous advance. */
 const JUMP_FACTOR = 1.5;
 const NONE = -1;
@@ -36,6 +40,8 @@ export type OffsetRange = { readonly from: number; readonly to: number };
 export class DeletionWatch {
   /** The end of the latest range that was reported as deleted. */
   deletedTo = 0;
+  /** The offsets below this may have waited long without a search, which failed or had not begun. */
+  unsearchedTo = 0;
   /** The first offset that is not accounted for. */
   #accountedTo = 0;
   /** The offset at which a search last found a waiting record. */
@@ -87,9 +93,9 @@ export class DeletionWatch {
   }
 
   /** Notes the result of a search that began at `from`. The offsets that it passed hold no record. */
-  searched(from: number, { offset, isRecord }: RecordSearch): void {
+  searched(from: number, { offset, isRecord }: RecordSearch, isStopped: boolean): void {
     // A search that begins beyond a gap has not read the gap, so it must not account for those offsets.
-    if (this.hasGap(from)) {
+    if (this.hasGap(from, isStopped)) {
       if (isRecord) this.#nextRecordAt = offset;
       return;
     }
@@ -97,7 +103,10 @@ export class DeletionWatch {
     if (isRecord) this.#recordSeenAt = offset;
   }
 
-  hasGap(start: number): boolean {
+  /** @param isStopped Whether the group has been empty since the previous sample. */
+  hasGap(start: number, isStopped: boolean): boolean {
+    const fresh = start - Math.max(this.#accountedTo, this.unsearchedTo);
+    if (isStopped && fresh > FRESH_MARKERS_MAX) return true;
     return this.mayHoldRecords({ from: this.#accountedTo, to: start });
   }
 
@@ -112,16 +121,17 @@ export class DeletionWatch {
    * @param isPositionKnown Whether the group's position is known, for example from a commit. Otherwise
    * a range is reported only if a search had found a waiting record in it.
    */
-  check(start: number, isPositionKnown: boolean): OffsetRange | undefined {
+  check(start: number, isPositionKnown: boolean, isStopped: boolean): OffsetRange | undefined {
     const jump = this.#jump;
     if (jump?.isNew) jump.isNew = false;
     else this.#jump = undefined;
     if (this.#isGapExcused) this.#accountedTo = Math.max(this.#accountedTo, start);
     this.#isGapExcused = false;
-    const range = this.hasGap(start)
+    const hasGap = this.hasGap(start, isStopped);
+    const range = hasGap
       ? { from: this.#accountedTo, to: start }
       : jump && { from: jump.range.from, to: Math.min(jump.range.to, start) };
-    if (range === undefined || !this.mayHoldRecords(range)) return undefined;
+    if (range === undefined || !(hasGap || this.mayHoldRecords(range))) return undefined;
     this.#accountedTo = Math.max(this.#accountedTo, start);
     const isLoss = isPositionKnown || this.#hasSeenRecord(range);
     this.#recordSeenAt = this.#nextRecordAt;

@@ -10,6 +10,8 @@ const SUSPECT_AFTER_MS = 25_000;
 /** A record that has been readable for this long has missed a commit. */
 export const COMMIT_DUE_MS = 40_000;
 const STALLED_AFTER_MS = 70_000;
+/** By default, the metadata shows a topic's new id within this time. */
+const NEW_ID_KNOWN_MS = 10_000;
 
 /**
  * What a partition holds for its task, in ascending order of precedence.
@@ -90,6 +92,13 @@ export class PartitionTracker {
   #committed = NO_COMMIT;
   /** NaN until the first sample. V8 updates a field in place only if it always holds a number. */
   #end = Number.NaN;
+  /** The end in a sample that is at least `NEW_ID_KNOWN_MS` older than the latest one. */
+  #earlierEnd = 0;
+  /** The end that becomes `#earlierEnd` next, and when it was sampled. */
+  #notedEnd = 0;
+  #notedAtMs = Number.NEGATIVE_INFINITY;
+  /** The log's start in the latest sample without a commit. */
+  #startWhenUncommitted = Number.POSITIVE_INFINITY;
   #records: number | Unknown = 0;
   #position = 0;
   #endWhenAssigned = 0;
@@ -145,10 +154,18 @@ export class PartitionTracker {
    * Returns the waiting offsets that are lost if the log is cut back to `end`. The reset of an
    * application deletes its repartition topics on purpose.
    */
-  lostAfter(end: number, { mayBeReset }: Moment): OffsetRange | undefined {
+  lostAfter(end: number, { mayBeReset }: Moment, to = this.#end): OffsetRange | undefined {
     if (this.#isRepartition && mayBeReset) return undefined;
-    const range = { from: Math.max(end, this.#position), to: this.#end };
+    const range = { from: Math.max(end, this.#position), to };
     return this.#deletions.mayHoldRecords(range) ? range : undefined;
+  }
+
+  /**
+   * Returns the waiting offsets that are lost if the topic has been deleted. Offsets are read by name,
+   * so the latest samples may already show the end of a new topic, whose records were not deleted.
+   */
+  lostWithTopic(moment: Moment): OffsetRange | undefined {
+    return this.lostAfter(0, moment, Math.min(this.#end, this.#earlierEnd));
   }
 
   /** Whether the log's start is needed soon. The inspection of a suspect partition reads it anyway. */
@@ -157,10 +174,10 @@ export class PartitionTracker {
   }
 
   /** Whether these offsets would be reported as a deletion at once. */
-  showsDeletion(committed: Offset | undefined, start: Offset | undefined): boolean {
+  showsDeletion(committed: Offset | undefined, start: Offset | undefined, moment: Moment): boolean {
     if (typeof committed !== 'number' || typeof start !== 'number') return false;
     const isPassed = committed !== NO_COMMIT && start > committed;
-    return isPassed && !this.#isRepartition && this.#deletions.hasGap(start);
+    return isPassed && !this.#isRepartition && this.#deletions.hasGap(start, moment.mayBeReset);
   }
 
   /**
@@ -215,7 +232,10 @@ export class PartitionTracker {
     this.#followCommit(committed, end, wasBehind, moment);
     this.#committed = committed;
     this.#end = end;
-    this.deleted = cut ?? this.#findDeletion(start);
+    this.#noteEnd(end, nowMs);
+    if (committed === NO_COMMIT) this.#startWhenUncommitted = from;
+    if (Number.isNaN(lastEnd) || isTruncated) this.#deletions.unsearchedTo = end;
+    this.deleted = cut ?? this.#findDeletion(start, moment);
     const { deletedTo } = this.#deletions;
     this.#position = Math.max(this.#position, deletedTo);
     this.#records = Math.max(0, end - Math.max(from, deletedTo));
@@ -280,15 +300,16 @@ export class PartitionTracker {
     return readable > 0 && (readable <= MARKERS_MAX || this.#isOverdue(suspicion, moment));
   }
 
-  searched(result: RecordSearch | Unknown, { nowMs }: Moment): void {
+  searched(result: RecordSearch | Unknown, { nowMs, mayBeReset }: Moment): void {
     const suspicion = this.#suspicion;
     if (suspicion === undefined) return;
     if ('reason' in result) {
       suspicion.search = 'failed';
+      this.#deletions.unsearchedTo = suspicion.stableEnd;
       return;
     }
     suspicion.search = result.isRecord ? 'found' : 'pending';
-    this.#deletions.searched(this.#position, result);
+    this.#deletions.searched(this.#position, result, mayBeReset);
     this.#skipTo(result.offset, suspicion, nowMs);
   }
 
@@ -342,13 +363,21 @@ export class PartitionTracker {
     const origin = committed === NO_COMMIT && !this.#isRepartition ? end : this.#position;
     if (Number.isNaN(this.#end) || end < this.#end) deletions.restartAt(origin, false);
     else if (committed < this.#committed) deletions.restartAt(origin, true);
-    else if (isFirstCommit) deletions.restartAt(committed, mayBeReset);
+    else if (isFirstCommit)
+      deletions.restartAt(committed, mayBeReset && committed < this.#startWhenUncommitted);
     else if (committed === NO_COMMIT) {
       if (this.#endWhenAssigned === this.#position) deletions.advanceTo(this.#position, false);
     } else deletions.advanceTo(committed, wasBehind && !mayBeReset && !this.#isRepartition);
   }
 
-  #findDeletion(start: Offset | undefined): OffsetRange | undefined {
+  #noteEnd(end: number, nowMs: number): void {
+    if (nowMs - this.#notedAtMs < NEW_ID_KNOWN_MS) return;
+    this.#earlierEnd = this.#notedEnd;
+    this.#notedEnd = end;
+    this.#notedAtMs = nowMs;
+  }
+
+  #findDeletion(start: Offset | undefined, { mayBeReset }: Moment): OffsetRange | undefined {
     const isPositionKnown = this.#committed !== NO_COMMIT || this.readsOldRecords;
     let passedTo = typeof start === 'number' ? start : undefined;
     if (this.#isRepartition) {
@@ -358,7 +387,8 @@ export class PartitionTracker {
       passedTo = this.#purgedTo ?? (next === undefined ? passedTo : undefined);
       this.#purgedTo = next;
     }
-    return passedTo === undefined ? undefined : this.#deletions.check(passedTo, isPositionKnown);
+    if (passedTo === undefined) return undefined;
+    return this.#deletions.check(passedTo, isPositionKnown, mayBeReset && !this.#isRepartition);
   }
 
   #findWait(moment: Moment): Wait {

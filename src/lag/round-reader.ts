@@ -48,7 +48,9 @@ export class RoundReader {
     ]);
     const startOf = (partition: number) => knownStarts[partition] ?? starts.get(partition);
     // Records may have been committed and then deleted between the two reads.
-    const confirmed = reachable.some((p) => trackers[p]?.showsDeletion(committed[p], startOf(p)))
+    const confirmed = reachable.some((p) =>
+      trackers[p]?.showsDeletion(committed[p], startOf(p), moment),
+    )
       ? await this.#source.committedOffsets(groupId, name, all)
       : committed;
     const inspect = async (partition: number): Promise<void> => {

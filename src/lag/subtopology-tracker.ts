@@ -219,7 +219,7 @@ export class SubtopologyTracker {
   ): readonly Deletion[] {
     if (topicId === undefined) return lastWaiting;
     return partitions.flatMap((tracker, partition) => {
-      const range = tracker.lostAfter(0, moment);
+      const range = tracker.lostWithTopic(moment);
       const task = taskKey(this.subtopologyId, partition);
       return range ? { input: { name, topicId }, partition, task, ...range } : [];
     });

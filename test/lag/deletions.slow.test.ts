@@ -96,6 +96,63 @@ describe('deleted input', () => {
     expect(rangesOf(simulation)).to.deep.equal(['in-0 100..599']);
   });
 
+  describe('of a few records with old timestamps, during a short stop,', () => {
+    /** Stops the application, appends the records, deletes them after a while, and starts it again. */
+    async function backfill(stopAt: number, count: number, keptSeconds: number) {
+      const simulation = new Simulation();
+      const partition = Object.assign(simulation.partition(), { committed: NO_COMMIT });
+      await simulation.run(stopAt);
+      partition.committed = partition.end = 12;
+      simulation.changeGroup({ state: 'Empty' });
+      await simulation.run(2);
+      partition.end += count;
+      await simulation.run(keptSeconds);
+      partition.start = partition.end;
+      simulation.changeGroup({ state: 'Assigning' });
+      await simulation.run(2);
+      simulation.changeGroup({ state: 'Stable' });
+      await simulation.run(30, consumer(simulation, 1, 100, 1).step);
+      return rangesOf(simulation);
+    }
+
+    it('is reported wherever the samples fall, even before one has shown a commit', async () => {
+      for (const stopAt of [5, 20, 27])
+        for (const count of [3, 6, 20])
+          for (const keptSeconds of [1, 10, 20, 30, 45, 60]) {
+            const ranges = await backfill(stopAt, count, keptSeconds);
+            const title = `${count} records, written at ${stopAt} s and kept for ${keptSeconds} s`;
+            expect(ranges, title).to.deep.equal([`in-0 12..${11 + count}`]);
+          }
+    });
+
+    it('is not confused with an aborted record and its marker', async () => {
+      const simulation = await stopped(0);
+      simulation.partition().appendNonRecords(2);
+      simulation.partition().start = 102;
+      await simulation.run(30);
+      expect(rangesOf(simulation)).to.deep.equal([]);
+    });
+
+    for (const mayRead of [true, false]) {
+      it(`is not confused with old markers that Headgate ${mayRead ? 'has' : 'may not'} read`, async () => {
+        const simulation = await stopped(0);
+        simulation.mayRead = mayRead;
+        simulation.partition().appendNonRecords(6);
+        await simulation.run(120);
+        simulation.partition().start = 106;
+        await simulation.run(30);
+        expect(rangesOf(simulation)).to.deep.equal([]);
+      });
+    }
+
+    it('is not confused with markers that had expired before the first sample', async () => {
+      const simulation = await stopped(6, 0);
+      simulation.partition().start = 106;
+      await simulation.run(60);
+      expect(rangesOf(simulation)).to.deep.equal([]);
+    });
+  });
+
   it('is reported for a classic group, and if it preceded the first sample', async () => {
     const simulation = new Simulation();
     simulation.classicGroups.set('c', classicGroup('c', ['in']));
@@ -179,6 +236,23 @@ describe('deleted input', () => {
     await simulation.run(30);
     expect(rangesOf(simulation)).to.deep.equal(['in-0 100..599']);
   });
+
+  for (const intervalMs of [15_000, 1_000]) {
+    it(`omits the records of a new topic that is sampled before its id is known, every ${intervalMs} ms`, async () => {
+      for (const waiting of [0, 10]) {
+        const simulation = Object.assign(new Simulation(), { intervalMs });
+        Object.assign(simulation.partition(), { committed: 24, end: 24 + waiting });
+        await simulation.run(55);
+        // The consumer has kept its position, and commits it in the new topic.
+        simulation.partition().end = 60;
+        await simulation.run(8);
+        simulation.createTopic('in', 1);
+        Object.assign(simulation.partition(), { committed: 60, end: 60 });
+        await simulation.run(30);
+        expect(rangesOf(simulation)).to.deep.equal(waiting === 0 ? [] : ['in-0 24..33']);
+      }
+    });
+  }
 
   it('is reported if a repartition topic is created again, except in a reset', async () => {
     for (const state of ['Stable', 'Empty'] as const) {
