@@ -64,6 +64,7 @@ export async function startAdmin(
     ...sources,
     rejoins: components.history.rejoins,
     unsafeChangelogs: (groupId) => components.internalTopics.unsafeChangelogs(groupId),
+    expiringTables: (groupId) => components.internalTopics.expiringTables(groupId),
   });
   shards.watch(observer);
   closers.push(async () => observer.close());

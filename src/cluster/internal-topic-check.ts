@@ -125,7 +125,7 @@ function normalize(config: string, value: string): string {
   }
 }
 
-function describeErrors(errors: FetchedTopicConfigs['errors']): string | null {
+export function describeErrors(errors: FetchedTopicConfigs['errors']): string | null {
   const [first] = errors;
   if (first === undefined) return null;
   const [topic, error] = first;

@@ -1,7 +1,12 @@
-import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
+import type { GroupCoordinator, GroupView } from '../../actors/group-coordinator.ts';
 import type { Clock, Log, TopicsPort } from '../../actors/ports.ts';
+import { mayHaveDescription } from '../../machines/description/description-state.ts';
+import { errorMessage } from '../../machines/lib/error-message.ts';
 import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { Group } from '../../machines/model/group.ts';
+import type { Behaviour } from '../../machines/model/profile.ts';
+import { guardsState } from '../../machines/topology/known-topics.ts';
+import type { DescriptionReader } from '../description/history.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { ITEMS_PER_TURN } from '../lib/time-slicer.ts';
 import {
@@ -11,6 +16,7 @@ import {
   mismatchText,
   type TopicConfigReader,
 } from './internal-topic-check.ts';
+import { type ExpiringTable, findExpiringTables, readGlobalTopics } from './table-topics.ts';
 
 const SCAN_INTERVAL_MS = 2_000;
 /** Topic metadata does not reveal config changes, so they have to be polled. */
@@ -21,8 +27,19 @@ export type InternalTopicMonitorDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'journal'>;
   readonly topics: Pick<TopicsPort, 'view'>;
   readonly readTopicConfigs: TopicConfigReader;
+  readonly descriptions: DescriptionReader | undefined;
+  readonly behaviour: Behaviour;
   readonly clock: Clock;
   readonly log: Log;
+};
+
+type TableCheck = {
+  /** Changes whenever the group's description may have changed. */
+  readonly revision: string;
+  /** Undefined if the description could not be read. */
+  readonly globalTopics: readonly string[] | undefined;
+  readonly tables: readonly ExpiringTable[];
+  readonly error: string | null;
 };
 
 type LastCheck = Pick<Group, 'topology' | 'metadataHash'> & {
@@ -30,6 +47,7 @@ type LastCheck = Pick<Group, 'topology' | 'metadataHash'> & {
   /** The mismatches that have been logged and are not known to be repaired. */
   readonly warnings: ReadonlySet<string>;
   readonly unsafe: readonly ConfigMismatch[];
+  readonly tableCheck: TableCheck;
 };
 
 /**
@@ -68,36 +86,43 @@ export class InternalTopicMonitor {
     return this.#lastChecks.get(groupId)?.unsafe ?? [];
   }
 
+  /** Returns the tables whose topics delete records, as of the latest check. */
+  expiringTables(groupId: string): readonly ExpiringTable[] {
+    return this.#lastChecks.get(groupId)?.tableCheck.tables ?? [];
+  }
+
   async #scan(): Promise<void> {
     const { coordinator, clock } = this.#deps;
     let count = 0;
     for (const groupId of new Set([...coordinator.groupIds(), ...this.#lastChecks.keys()])) {
       if (++count % ITEMS_PER_TURN === 0) await new Promise<void>((resolve) => clock.soon(resolve));
       if (this.#isStopped) return;
-      const group = coordinator.view(groupId)?.group;
-      if (!group?.members.size) this.#changelogIds.delete(groupId);
-      if (group === undefined) this.#lastChecks.delete(groupId);
-      else if (this.#isDue(group)) {
-        if (group.members.size > 0) this.#checkChangelogIds(group);
-        await this.#check(group);
+      const view = coordinator.view(groupId);
+      if (!view?.group.members.size) this.#changelogIds.delete(groupId);
+      if (view === undefined) this.#lastChecks.delete(groupId);
+      else if (this.#isDue(view)) {
+        if (view.group.members.size > 0) this.#checkChangelogIds(view.group);
+        await this.#check(view);
         // A standalone check does no I/O, so the scan has to yield to the event loop explicitly.
         await new Promise<void>((resolve) => clock.soon(resolve));
       }
     }
   }
 
-  #isDue({ groupId, state, topology, metadataHash }: Group): boolean {
+  #isDue(view: GroupView): boolean {
+    const { groupId, state, topology, metadataHash } = view.group;
     const last = this.#lastChecks.get(groupId);
-    if (state === 'Empty' && (last?.warnings.size ?? 0) === 0) return false;
+    if (state === 'Empty' && !last?.warnings.size && !last?.tableCheck.tables.length) return false;
     return (
       last === undefined ||
       last.topology !== topology ||
       last.metadataHash !== metadataHash ||
+      last.tableCheck.revision !== revisionOf(view) ||
       this.#deps.clock.monotonicMs() - last.atMs >= RECHECK_INTERVAL_MS
     );
   }
 
-  /** A deleted changelog is created again at once, and nothing else shows that its records are gone. */
+  /** In the profile `kafka`, a deleted changelog is created again, and nothing else shows the loss. */
   #checkChangelogIds({ groupId, topology }: Group): void {
     const { coordinator, topics, log } = this.#deps;
     const previous = this.#changelogIds.get(groupId);
@@ -120,10 +145,39 @@ export class InternalTopicMonitor {
     coordinator.journal(groupId, 'topics deleted', text);
   }
 
-  async #check({ groupId, topology, metadataHash }: Group): Promise<void> {
+  /** Keeps the previous result if nothing could be read, and logs each failure once. */
+  async #checkTables(view: GroupView): Promise<TableCheck> {
+    const { descriptions, readTopicConfigs, behaviour, topics } = this.#deps;
+    const { group } = view;
+    const { groupId } = group;
+    const revision = revisionOf(view);
+    if (!guardsState({ behaviour, topics: topics.view() }))
+      return { revision, globalTopics: [], tables: [], error: null };
+    const last = this.#lastChecks.get(groupId)?.tableCheck;
+    let globalTopics = last?.revision === revision ? last.globalTopics : undefined;
+    let result: Pick<TableCheck, 'tables' | 'error'>;
+    try {
+      globalTopics ??=
+        descriptions && mayHaveDescription(group)
+          ? await readGlobalTopics(groupId, descriptions)
+          : [];
+      result = await findExpiringTables(group, globalTopics, readTopicConfigs);
+    } catch (error) {
+      result = { tables: last?.tables ?? [], error: errorMessage(error) };
+    }
+    if (result.error !== null && result.error !== last?.error) {
+      const fields = { groupId, reason: result.error };
+      this.#failureLog.warn(fields, 'Cannot check whether the topic of a table deletes records');
+    }
+    return { revision, globalTopics, ...result };
+  }
+
+  async #check(view: GroupView): Promise<void> {
+    const { groupId, topology, metadataHash } = view.group;
     const { readTopicConfigs, clock, log } = this.#deps;
     const subtopologies = topology?.subtopologies ?? [];
     const { mismatches, error } = await checkInternalTopics(subtopologies, readTopicConfigs);
+    const tableCheck = await this.#checkTables(view);
     if (this.#isStopped) return;
     const previous = this.#lastChecks.get(groupId)?.warnings ?? new Set<string>();
     const current = mismatches.map(mismatchText);
@@ -145,6 +199,10 @@ export class InternalTopicMonitor {
       : mismatches.filter((mismatch) => isUnsafe(mismatch, subtopologies));
     const warnings = new Set([...remaining, ...added]);
     const atMs = clock.monotonicMs();
-    this.#lastChecks.set(groupId, { topology, metadataHash, atMs, warnings, unsafe });
+    this.#lastChecks.set(groupId, { topology, metadataHash, atMs, warnings, unsafe, tableCheck });
   }
+}
+
+function revisionOf({ group, transient }: GroupView): string {
+  return `${group.storedDescriptionTopologyEpoch} ${transient.lastPush?.atMs}`;
 }

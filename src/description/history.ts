@@ -1,4 +1,4 @@
-import type { TopologyVersion } from './plugin-api.d.ts';
+import type { TopologyDescription, TopologyVersion } from './plugin-api.d.ts';
 
 /** A version whose description is still JSON text. A large one takes too long to parse on the event loop. */
 export type EncodedVersion = Omit<TopologyVersion, 'description'> & { readonly json: string };
@@ -30,4 +30,14 @@ export type DescriptionHistory = {
 export interface DescriptionReader {
   /** Rejects if the store fails or misses its deadline. An unknown group has no versions. */
   history(groupId: string): Promise<DescriptionHistory>;
+}
+
+/** Resolves to the description of a group's present topology, if one is stored. */
+export async function readCurrentDescription(
+  groupId: string,
+  descriptions: DescriptionReader,
+): Promise<TopologyDescription | undefined> {
+  const { versions, current } = await descriptions.history(groupId);
+  const stored = versions.find(({ version }) => version === current);
+  return stored && decodeVersion(stored).description;
 }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { newGroup, newTransientState } from '../../machines/model/empty.ts';
 import type { Group } from '../../machines/model/group.ts';
+import { resolveBehaviour } from '../../machines/model/profile.ts';
 import { InternalTopicMonitor } from '../../src/cluster/internal-topic-monitor.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';
@@ -23,7 +24,11 @@ function groupWith(configs: Configs, sourceTopic = 'in'): Group {
 }
 
 /** Starts a monitor and runs its first scan. Tests change `state` to simulate the cluster. */
-async function monitor(group: Group, actual: Configs | 'unreachable' | 'forbidden') {
+async function monitor(
+  group: Group,
+  actual: Configs | 'unreachable' | 'forbidden',
+  isGateway = true,
+) {
   const state = { group, actual, reads: 0, topicId: 'first', journal: [] as string[] };
   const clock = new ManualClock();
   const log = new RecordingLogger();
@@ -36,6 +41,7 @@ async function monitor(group: Group, actual: Configs | 'unreachable' | 'forbidde
     topics: {
       view: () => ({
         topic: (name) => ({ name, topicId: state.topicId, partitionCount: 1, racks: [] }),
+        ...(isGateway && { isGone: () => false }),
       }),
     },
     async readTopicConfigs() {
@@ -45,6 +51,8 @@ async function monitor(group: Group, actual: Configs | 'unreachable' | 'forbidde
         ? { configs: new Map(), errors: new Map([['c', 'TOPIC_AUTHORIZATION_FAILED']]) }
         : { configs: new Map([['c', new Map(Object.entries(state.actual))]]), errors: new Map() };
     },
+    descriptions: undefined,
+    behaviour: resolveBehaviour('kip'),
     clock,
     log,
   });
@@ -120,8 +128,54 @@ describe('InternalTopicMonitor', () => {
     ]);
   });
 
-  it('ignores a source topic that serves as a changelog', async () => {
+  it('does not compare a source topic that serves as a changelog with the topology', async () => {
     expect((await monitor(groupWith(COMPACT, 'c'), DELETE)).log.lines).to.deep.equal([]);
+  });
+
+  const EXPIRING = { ...DELETE, 'retention.ms': '1000', 'retention.bytes': '-1' };
+
+  for (const [title, actual, expected] of [
+    ['a retention time', EXPIRING, ['cleanup.policy=delete and retention.ms=1000']],
+    [
+      'a size limit beside compaction',
+      { 'cleanup.policy': 'compact,delete', 'retention.ms': '-1', 'retention.bytes': '5' },
+      ['cleanup.policy=compact,delete and retention.bytes=5'],
+    ],
+    ['compaction alone', { ...EXPIRING, ...COMPACT }, []],
+    ['no limit', { ...EXPIRING, 'retention.ms': '-1' }, []],
+  ] as const) {
+    it(`${expected.length > 0 ? 'reports' : 'accepts'} a table whose source topic has ${title}`, async () => {
+      const { topics } = await monitor(groupWith(COMPACT, 'c'), actual);
+      expect(topics.expiringTables('g').map(({ configs }) => configs)).to.deep.equal(expected);
+    });
+  }
+
+  it('reports no table that has a changelog of its own, and none in standalone mode', async () => {
+    for (const [source, isGateway] of [
+      ['in', true],
+      ['c', false],
+    ] as const) {
+      const { topics } = await monitor(groupWith(COMPACT, source), EXPIRING, isGateway);
+      expect(topics.expiringTables('g')).to.deep.equal([]);
+    }
+  });
+
+  it('keeps a table through an outage, and sees its repair while the group is empty', async () => {
+    const { state, clock, topics } = await monitor(groupWith(COMPACT, 'c'), EXPIRING);
+    state.group = { ...state.group, state: 'Empty' };
+    const counts: number[] = [];
+    for (const actual of ['unreachable', EXPIRING, COMPACT] as const) {
+      state.actual = actual;
+      await clock.advance(60_000);
+      counts.push(topics.expiringTables('g').length);
+    }
+    expect(counts).to.deep.equal([1, 1, 0]);
+  });
+
+  it("logs once that it may not read the configs of a table's topic", async () => {
+    const { clock, log } = await monitor(groupWith(COMPACT, 'c'), 'forbidden');
+    await clock.advance(180_000);
+    expect(log.texts('warn').filter((text) => text.includes('table'))).to.have.length(1);
   });
 
   for (const [config, expected, actual, warnings] of [

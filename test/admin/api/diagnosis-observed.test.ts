@@ -534,6 +534,22 @@ describe('diagnosis of topics', () => {
     expect(observed.findings).to.deep.equal(expected);
   });
 
+  it('prints the repair of a changelog whose compaction removes the history of a versioned store', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const mismatch = {
+      topic: 'a',
+      config: 'min.compaction.lag.ms',
+      expected: '2678400000',
+      actual: '0',
+    };
+    expect(losesState(mismatch)).to.equal(true);
+    observed.unsafeChangelogs = [mismatch];
+    expect([...observed.findings, ...observed.advice]).to.deep.equal([
+      'warning unsafeChangelog: the changelog a can lose state, because it has min.compaction.lag.ms=0',
+      'Run "kafka-configs.sh --bootstrap-server BROKER --alter --topic a --add-config min.compaction.lag.ms=2678400000". The older versions of rows that compaction has already removed are missing from the next restoration.',
+    ]);
+  });
+
   it("counts a retention as unsafe if it is shorter than a store's windows", () => {
     const isUnsafe = ([expected, actual]: readonly number[]) =>
       losesState({

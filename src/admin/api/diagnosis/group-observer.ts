@@ -11,6 +11,7 @@ import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { effectiveTopology } from '../../../../machines/topology/resolve-topology.ts';
 import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
+import type { ExpiringTable } from '../../../cluster/table-topics.ts';
 import type { FailingInstance } from '../../../history/instance-failures.ts';
 import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts';
 import type { LagSample, TaskLag } from '../../../lag/types.ts';
@@ -64,6 +65,7 @@ export type Observations = {
   readonly sharedProcesses?: SharedProcesses | undefined;
   readonly missingOutputs: readonly string[];
   readonly unsafeChangelogs: readonly ConfigMismatch[];
+  readonly expiringTables?: readonly ExpiringTable[] | undefined;
   readonly load: LoadCheck | undefined;
 };
 
@@ -98,6 +100,7 @@ export type GroupObserverDependencies = Pick<
 > & {
   readonly rejoins: Pick<RejoinTracker, 'repeated' | 'uncommitted' | 'committed'>;
   readonly unsafeChangelogs: (groupId: string) => readonly ConfigMismatch[];
+  readonly expiringTables?: ((groupId: string) => readonly ExpiringTable[]) | undefined;
 };
 
 /**
@@ -153,6 +156,7 @@ export class GroupObserver {
         ? []
         : (outputs?.missing.filter((name) => !topics.view().topic(name)) ?? []),
       unsafeChangelogs: unsafeChangelogs(groupId),
+      expiringTables: this.#deps.expiringTables?.(groupId),
       load: tracked.load,
     };
   }

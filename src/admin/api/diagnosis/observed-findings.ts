@@ -2,6 +2,7 @@
 
 import { truncateList } from '../../../../machines/lib/truncate-list.ts';
 import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
+import { repairCommand } from '../../../../machines/topology/changelog-demands.ts';
 import { REPLICATION_FACTOR } from '../../../client/fetch-topic-configs.ts';
 import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
 import { formatCount } from '../../../lib/format.ts';
@@ -46,6 +47,10 @@ export function unsafeChangelogs({ unsafeChangelogs: all }: Observations): Draft
   const { topic, config, actual, expected } = first;
   const others = new Set(all.map((mismatch) => mismatch.topic)).size - 1;
   const also = others === 0 ? '' : `; so can ${formatCount(others, 'other changelog')}`;
+  const lost =
+    config === 'min.compaction.lag.ms'
+      ? 'The older versions of rows that compaction has already removed'
+      : 'Records that retention has already deleted';
   return {
     kind: 'unsafeChangelog',
     severity: 'warning',
@@ -53,7 +58,24 @@ export function unsafeChangelogs({ unsafeChangelogs: all }: Observations): Draft
     advice:
       config === REPLICATION_FACTOR
         ? `Reassign its partitions to ${expected} replicas, as the topology requests. Until then, the loss of one broker loses the changelog.`
-        : `Set ${config}=${expected} on the topic. Records that retention has deleted are missing from the next restoration.`,
+        : `Run "${repairCommand(
+            topic,
+            all.filter((each) => each.config !== REPLICATION_FACTOR),
+          )}". ${lost} are missing from the next restoration.`,
+  };
+}
+
+export function expiringTables({ expiringTables: all = [] }: Observations): Draft | undefined {
+  const [first, ...others] = all;
+  if (first === undefined) return undefined;
+  const names = truncateList(others.map(({ topic }) => topic));
+  const also = others.length === 0 ? '' : `; the same applies to ${names}`;
+  return {
+    kind: 'unsafeChangelog',
+    severity: 'warning',
+    text: `a table is restored from ${first.topic}, which deletes old records because it has ${first.configs}${also}`,
+    advice:
+      'An instance keeps the deleted rows on its disk, but one with an empty disk lacks them, so results can change when a task moves or an instance is replaced. To keep the rows, set cleanup.policy=compact on the topic. If they are meant to expire, and either result is acceptable, nothing needs to change: Headgate stops nothing, and you can silence the alert.',
   };
 }
 

@@ -3,7 +3,7 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import { TOPIC_NAME_LENGTH_MAX } from '../../../cluster/topic-name.ts';
 import type { UpstreamTopics } from '../../../cluster/upstream-topics.ts';
-import { type DescriptionReader, decodeVersion } from '../../../description/history.ts';
+import { type DescriptionReader, readCurrentDescription } from '../../../description/history.ts';
 import type { TopicLookup } from '../../../topology-view/view.ts';
 import { LISTED_MAX } from './finding.ts';
 
@@ -48,11 +48,9 @@ async function readOutputs(
   { group }: GroupView,
   descriptions: DescriptionReader,
 ): Promise<readonly string[]> {
-  const { versions, current } = await descriptions.history(group.groupId);
-  const stored = versions.find(({ version }) => version === current);
-  if (stored === undefined) return [];
-  const sinks = decodeVersion(stored)
-    .description.subtopologies.flatMap(({ nodes }) => nodes)
+  const description = await readCurrentDescription(group.groupId, descriptions);
+  const sinks = (description?.subtopologies ?? [])
+    .flatMap(({ nodes }) => nodes)
     .flatMap((node) => (node.type === 'sink' ? (node.topic ?? []) : []));
   const internal = new Set(
     group.topology?.subtopologies.flatMap((sub) => sub.repartitionSinkTopics),
