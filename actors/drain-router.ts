@@ -1,4 +1,4 @@
-import { decideDrain, decideUndrain, unknownGroup } from '../machines/drain/drain.ts';
+import { decideDrain, decideUndrain, refuseIfLost, unknownGroup } from '../machines/drain/drain.ts';
 import { computeDrainProgress, type ProgressQuery } from '../machines/drain/progress.ts';
 import type { DrainOutcome, DrainRefusal, DrainRequest } from '../machines/model/drain.ts';
 import { ApiError, type ErrorName } from '../machines/model/errors.ts';
@@ -29,6 +29,12 @@ export class DrainRouter implements DrainCoordinator {
   }
 
   async progress(groupId: string, query: ProgressQuery = {}): Promise<DrainOutcome> {
+    const outcome = await this.#measure(groupId, query);
+    const group = this.#groups.view(groupId)?.group;
+    return (group && refuseIfLost({ group, context: this.#options })) ?? outcome;
+  }
+
+  async #measure(groupId: string, query: ProgressQuery): Promise<DrainOutcome> {
     // A shard that is not loaded has no groups, which must not look as if a process had left.
     const { error } = await this.#groups.streamsGroup(groupId);
     if (error !== 'NONE') return unavailable(groupId, error);
@@ -57,7 +63,7 @@ export class DrainRouter implements DrainCoordinator {
     if (decision instanceof ApiError) return unavailable(groupId, decision.error);
     if (decision.kind === 'refused') return decision;
     const { processIds, isProtected } = decision;
-    const outcome = await this.progress(groupId, { processIds, activeOnly });
+    const outcome = await this.#measure(groupId, { processIds, activeOnly });
     return isProtected && outcome.kind === 'progress' ? { ...outcome, isProtected } : outcome;
   }
 }

@@ -709,6 +709,67 @@ tests:
               summary: Group orders is at risk (unsafeChangelog)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
+  - name: a lost topic is critical at once, also in an empty group without waiting records
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="running",kind="lostTopic",severity="error"}
+        values: 1x30 stale
+      - series: headgate_group_members{group="running"}
+        values: 2x40
+      - series: headgate_group_findings{group="empty",kind="lostTopic",severity="error"}
+        values: 1x30 stale
+      - series: headgate_group_members{group="empty"}
+        values: 0x40
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 31m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateTopicLost
+        eval_time: 0m
+        exp_alerts:
+          - exp_labels: { severity: critical, group: running }
+            exp_annotations:
+              summary: Group running has lost a topic, and is stopped
+              description: &lost Keep the state directories. Run "headgate groups describe" to see the topic, and the command that resets the group or accepts the loss.
+          - exp_labels: { severity: critical, group: empty }
+            exp_annotations:
+              summary: Group empty has lost a topic, and is stopped
+              description: *lost
+
+  - name: a single refused join warns, also in an empty group, unless the client soon joins
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="brief",kind="joinRefused",severity="warning"}
+        values: 1 1 stale
+      - series: headgate_group_findings{group="running",kind="joinRefused",severity="warning"}
+        values: 1x5 stale
+      - series: headgate_group_members{group="running"}
+        values: 2x10
+      - series: headgate_group_findings{group="empty",kind="joinRefused",severity="warning"}
+        values: 1x5 stale
+      - series: headgate_group_members{group="empty"}
+        values: 0x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: HeadgateJoinRefused
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, group: running }
+            exp_annotations:
+              summary: An instance cannot join group running
+              description: &refused Run "headgate groups describe" to see the reason and the way out. The log keeps them as "Join refused".
+          - exp_labels: { severity: warning, group: empty }
+            exp_annotations:
+              summary: An instance cannot join group empty
+              description: *refused
+
   - name: a move that an open transaction keeps blocking names its group
     interval: 1m
     input_series:

@@ -138,6 +138,25 @@ groups:
           summary: Group {{ $labels.group }} is not processing
           description: Run "headgate groups lag" to see the task or member, and what to check.
 
+      - alert: HeadgateTopicLost
+        # The group does not run again until an operator acts, whether or not it has members.
+        expr: max by (job, group) (headgate_group_findings{kind="lostTopic"})
+        labels:
+          severity: critical
+        annotations:
+          summary: Group {{ $labels.group }} has lost a topic, and is stopped
+          description: Keep the state directories. Run "headgate groups describe" to see the topic, and the command that resets the group or accepts the loss.
+
+      - alert: HeadgateJoinRefused
+        # The finding lasts for six minutes, or until the client joins, so "for" must be shorter than that.
+        expr: max by (job, group) (headgate_group_findings{kind="joinRefused"})
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: An instance cannot join group {{ $labels.group }}
+          description: Run "headgate groups describe" to see the reason and the way out. The log keeps them as "Join refused".
+
       - alert: HeadgateApplicationBlocked
         expr: max by (job, group) (headgate_group_findings{kind="blockedTask"})
         for: 1m

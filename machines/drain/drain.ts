@@ -12,13 +12,14 @@ import {
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { DrainDecision, DrainMark, DrainRefusal, DrainRequest } from '../model/drain.ts';
 import { emptyGroupEntry } from '../model/empty.ts';
-import type { GroupEntry } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { describeMarkedLoss } from '../topology/lost-topics.ts';
 import { unmarkProcesses } from './marks.ts';
 import { isStateful } from './progress.ts';
 import { areRemainingTasksProtected } from './remaining-tasks.ts';
@@ -50,6 +51,7 @@ export function decideDrain(
     const running = processIds.filter((id) => !membersOf(id).every(hasTemporarilyLeft));
     const added = running.filter((id) => !membersOf(id).some(isAccepted));
     const refusal =
+      refuseIfLost(builder) ??
       (added.length > 0 ? findRefusal(builder) : undefined) ??
       refuseIfShared(builder, added.map(membersOf)) ??
       (running.length > 0 ? refuseIfLast(builder, new Set([...marked, ...added])) : undefined);
@@ -126,6 +128,20 @@ function decideForProcesses(
   return respond({ kind: 'accepted', processIds, ...(isProtected && { isProtected }) });
 }
 
+/** The process's disk may hold the only copy of a lost changelog's state, so nothing may call it safe. */
+export function refuseIfLost(view: {
+  readonly group: Group;
+  readonly context: Pick<DecisionContext, 'behaviour'>;
+}): DrainRefusal | undefined {
+  const loss = describeMarkedLoss(view.group, view.context.behaviour);
+  if (loss === undefined) return undefined;
+  return refuse(
+    view,
+    'lostTopic',
+    `it has lost a topic. ${loss.cause}. ${loss.remedy.slice(0, -1)}`,
+  );
+}
+
 /** Returns why the group's tasks cannot move without a pause, if that is so. */
 function findRefusal(builder: DecisionBuilder): DrainRefusal | undefined {
   const { group, transient, context } = builder;
@@ -180,7 +196,7 @@ function refuseIfLast(
 }
 
 function refuse(
-  { group }: DecisionBuilder,
+  { group }: { readonly group: Group },
   reason: DrainRefusal['reason'],
   text: string,
 ): DrainRefusal {

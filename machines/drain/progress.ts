@@ -24,6 +24,7 @@ import { NO_TASKS, ROLES, type Role, type TaskList } from '../model/tasks.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import { drainingProcesses, markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { describeMarkedLoss } from '../topology/lost-topics.ts';
 import { latestRefinement } from '../warmup/cached-refinement.ts';
 import { withObstacle } from './obstacle.ts';
 
@@ -43,6 +44,7 @@ export type ProgressQuery = {
  * - Every active task has an owner. Otherwise the assignment that follows the process's leave could
  *   send a released task to a member that has not warmed it up.
  * - Those owners are live, and have acknowledged their new tasks. Otherwise the process may have the last copy of their tasks.
+ * - The group has not lost a topic. Its members then lose their tasks although no state has been copied.
  *
  * It yields after each member and process, so that it can be paused.
  */
@@ -57,6 +59,7 @@ export function* computeDrainProgress(
   const ids = processIds ?? [...markedProcesses(group)].sort(byCodeUnits);
   if (ids.length === 0) return { kind: 'progress', isSafe: true, processes: [], warnings: [] };
   const view = { group, transient, context };
+  const hasLostTopic = describeMarkedLoss(group, behaviour) !== undefined;
   const waits = new TaskWaits(view);
   const canFinish = draining.size > 0 && hasConnectedReceiver(view, draining);
   if (ids.some((processId) => draining.has(processId))) yield* waits.index();
@@ -69,6 +72,7 @@ export function* computeDrainProgress(
     const idle = { processId, memberIds, expiresAtMs, awaitsAssignment: false, tasks: [] };
     if (members.every(hasTemporarilyLeft)) return { ...idle, state: 'left' };
     if (expiresAtMs === undefined) return { ...idle, state: 'notDraining' };
+    if (hasLostTopic) return { ...idle, state: 'suspended', hasLostTopic };
     if (!draining.has(processId)) return { ...idle, state: 'suspended' };
     const awaitsAssignment = group.assignmentEpoch < group.groupEpoch;
     let tasks = waits.of(members, activeOnly ? ['active'] : ROLES);
@@ -88,7 +92,7 @@ export function* computeDrainProgress(
     draining.size > 0 && isStateful(group) && remaining <= settings.numStandbyReplicas;
   return {
     kind: 'progress',
-    isSafe: processes.every(({ state }) => state === 'safe' || state === 'left'),
+    isSafe: !hasLostTopic && processes.every(({ state }) => state === 'safe' || state === 'left'),
     processes,
     warnings: lacksStandbys ? [standbyWarning(remaining, settings.numStandbyReplicas)] : [],
   };

@@ -63,6 +63,7 @@ export type DrainRefusal = {
     | 'lastProcess'
     | 'sharedProcessId'
     | 'migration'
+    | 'lostTopic'
     | 'noWarmups'
     | 'noOffsets';
   /** Says what is wrong and what to do. It may quote a client's text. */
@@ -71,7 +72,7 @@ export type DrainRefusal = {
 
 export type DrainProgress = {
   readonly kind: 'progress';
-  /** Whether every listed process is `safe` or has `left`. */
+  /** Whether every listed process is `safe` or has `left`, and the group has not lost a topic. */
   readonly isSafe: boolean;
   /** Set on request, if each remaining active task is stateless, small or has a caught-up replica. */
   readonly isProtected?: true;
@@ -96,7 +97,7 @@ export type DrainState =
   | 'safe'
   /** The process has no member in the group, apart from static members that have shut down. */
   | 'left'
-  /** The process is marked, but keeps its tasks because no other connected process can take them. */
+  /** The process is marked, but no other connected process can take its tasks, or a topic is lost. */
   | 'suspended'
   /** The process has no mark. A drain ends with an undo, its expiry or a restart of the process. */
   | 'notDraining';
@@ -110,6 +111,8 @@ export type ProcessProgress = {
   readonly expiresAtMs: number | undefined;
   /** Whether the group's next target assignment has yet to be computed. */
   readonly awaitsAssignment: boolean;
+  /** Set if the drain is suspended because the group has lost a topic. */
+  readonly hasLostTopic?: true;
   /** What the drain waits for, ordered by role and task. Empty unless the state is `draining`. */
   readonly tasks: readonly DrainTask[];
 };

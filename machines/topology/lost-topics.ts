@@ -15,6 +15,7 @@ import { ApiError } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { KnownTopic } from '../model/known-topics.ts';
+import type { Behaviour } from '../model/profile.ts';
 import type { Topology, TopologyProblem } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionContext } from '../state/decision.ts';
@@ -25,6 +26,7 @@ import {
   guardsState,
   isAccepted,
   knownTopicsOf,
+  lastReadyTopology,
   updateKnownTopics,
   withoutId,
 } from './known-topics.ts';
@@ -146,6 +148,18 @@ export function findLossProblem(
   if (lost.length === 0) return undefined;
   const { cause, remedy } = describeLoss(group.groupId, topology, lost);
   return { status: 'INCORRECTLY_PARTITIONED_TOPICS', detail: `${cause}. ${remedy}`, isLoss: true };
+}
+
+/** Describes the topics that are marked as lost, which needs neither a member nor metadata. */
+export function describeMarkedLoss(
+  group: Group,
+  behaviour: Behaviour,
+): ReturnType<typeof describeLoss> | undefined {
+  if (!behaviour.guardsState || !group.knownTopics.topics.some(({ isLost }) => isLost))
+    return undefined;
+  const topology = lastReadyTopology(group);
+  const lost = topology && knownTopicsOf(group, topology).filter(({ isLost }) => isLost);
+  return topology && lost?.length ? describeLoss(group.groupId, topology, lost) : undefined;
 }
 
 /** `cause` is one or more sentences without the last period, and `remedy` is complete sentences. */

@@ -72,6 +72,7 @@ const STATUSES: Readonly<Record<DrainRefusal['reason'], number>> = {
   lastProcess: 409,
   sharedProcessId: 409,
   migration: 409,
+  lostTopic: 409,
   noWarmups: 409,
   noOffsets: 409,
 };

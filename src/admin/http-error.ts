@@ -10,6 +10,7 @@ export const HTTP_ERROR_CODES = [
   'sharedProcessId',
   'noWarmups',
   'noOffsets',
+  'lostTopic',
   'suspended',
   'notDraining',
   'migration',

@@ -18,7 +18,8 @@ const LOG_INTERVAL_MS = 10_000;
 const LINES_PER_INTERVAL = 10;
 const GROUPS_MAX = 1_000;
 const ID_LENGTH_MAX = 200;
-const TEXT_LENGTH_MAX = 2_000;
+/** A refusal can end with a command, after as many as 20 topic names of 249 characters each. */
+const TEXT_LENGTH_MAX = 8_000;
 
 export type Joiner = {
   readonly groupId: string;

@@ -15,6 +15,7 @@ import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
 import { modeFindings } from './mode-findings.ts';
 import {
+  expiringTables,
   missingOutputs,
   missingStandbys,
   repeatedRejoin,
@@ -34,7 +35,7 @@ import {
   streamsStop,
 } from './stop-cause.ts';
 import { type ExplainedTask, judgeStreamsGroup } from './task-verdicts.ts';
-import { withStandaloneAdvice } from './topic-findings.ts';
+import { lostTopic, withStandaloneAdvice } from './topic-findings.ts';
 import { warmupFinding } from './warmup-finding.ts';
 
 const ROLLOUT_STEP_MS = 120_000;
@@ -90,11 +91,15 @@ function emptyFindings(
     nowMs - refusedAtMs < REFUSAL_LASTS_MS || (isUnfinished && refusedAtMs >= causeFromMs);
   const refused = isShown ? refusedJoin(refusal, nowMs) : undefined;
   const rollout = [withdrawnTopics(context), doubtfulUpdate(context)];
-  if (observed === undefined) return [refused, ...rollout];
+  const lost = lostTopic(context);
+  if (observed === undefined) return [lost, refused, ...rollout];
   const { departure, topicFinding, rejoiners, lastRejoiners = [] } = observed;
   const requester = departure?.known?.shutdownRequester;
+  // A topic that has replaced a lost one can have any partition count, and more would not help.
+  const isSuperseded = lost !== undefined && topicFinding?.kind === 'mispartitionedTopics';
   const causes = [
-    topicFinding && withStandaloneAdvice(topicFinding, context),
+    lost,
+    isSuperseded ? undefined : topicFinding && withStandaloneAdvice(topicFinding, context),
     requester && requestedShutdown(requester),
   ];
   // Keep the findings that may explain the stop while records wait, unless the stop was planned.
@@ -107,6 +112,7 @@ function emptyFindings(
     ...stoppedFindings(stop, causes, tasks, context),
     ...rollout,
     unsafeChangelogs(observed),
+    expiringTables(observed),
     unknownLag(observed.lag, tasks, context.nowMs),
   ];
 }
@@ -126,6 +132,7 @@ function* runningFindings(
     ...lagFindings(tasks, undefined, context, hasStaleMembers(context)),
     refusedJoin(context.refusal, nowMs),
     observed && unsafeChangelogs(observed),
+    observed && expiringTables(observed),
     yield* warmupFinding(context),
     ...placementFindings(context),
     observed && missingStandbys(context, observed),

@@ -46,7 +46,9 @@ function processFinding(progress: ProcessProgress, context: Context): Draft {
     tasks: waitingFor.map(({ task }) => task),
   };
   if (state === 'suspended') {
-    const advice = 'The drain resumes when another process joins, unless drain.enable is false.';
+    const advice = progress.hasLostTopic
+      ? undefined
+      : 'The drain resumes when another process joins, unless drain.enable is false.';
     return { ...base, kind: 'drainSuspended', severity: 'warning', advice };
   }
   if (state === 'safe') {

@@ -21,11 +21,16 @@ import {
   waitingUpdate,
   withdrawnTopics,
 } from './rollout-findings.ts';
-import { mispartitionedTopics, missingTopics, withStandaloneAdvice } from './topic-findings.ts';
+import {
+  lostTopic,
+  mispartitionedTopics,
+  missingTopics,
+  withStandaloneAdvice,
+} from './topic-findings.ts';
 
 export function groupFindings(context: Context): readonly (Draft | undefined)[] {
   const members = [...context.group.members.values()];
-  const topology = topologyFinding(context);
+  const topology = lostTopic(context) ?? topologyFinding(context);
   const stale = staleFindings(context);
   return [
     shutdown(context),
@@ -59,7 +64,8 @@ function shutdown({ transient, names, departedRequester }: Context): Draft | und
 function topologyFinding(context: Context): Draft | undefined {
   const { group, transient, topicCreator } = context;
   const { configured } = transient;
-  if (configured?.problem === undefined) {
+  // The problem of a loss that has been accepted remains until the next heartbeat.
+  if (configured?.problem === undefined || configured.problem.isLoss) {
     if (group.state !== 'NotReady') return undefined;
     return {
       kind: 'topologyPending',

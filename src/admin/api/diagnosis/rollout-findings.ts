@@ -19,7 +19,7 @@ import { type Context, type Draft, duration, toClause, who } from './finding.ts'
 const DOUBT_LASTS_MS = 3_600_000;
 const DOUBT_ADVICE = {
   update:
-    'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. If that is refused, stop the input, wait until the application is idle, and stop all instances first. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
+    'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. If that is refused, the refusal names the way out. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
   return:
     'The input that the withdrawn version has processed is not read again, so check the results that depend on these stores.',
 };

@@ -6,6 +6,7 @@ import type { Behaviour } from '../../../../machines/model/profile.ts';
 import type { TopicsView } from '../../../../machines/model/topics.ts';
 import type { Topology } from '../../../../machines/model/topology.ts';
 import { configureTopology } from '../../../../machines/topology/internal-topics.ts';
+import { describeMarkedLoss } from '../../../../machines/topology/lost-topics.ts';
 import { requiredTopics } from '../../../../machines/topology/topology.ts';
 import { GATEWAY_FLAGS } from '../../../lib/gateway-flags.ts';
 import type { TopicLookup } from '../../../topology-view/view.ts';
@@ -17,6 +18,13 @@ export type TopicCheck = {
   readonly partitionCounts: string;
   readonly finding: Draft | undefined;
 };
+
+/** The mark is stored with the group, so this finding outlasts its members and a failover. */
+export function lostTopic({ group, behaviour }: DiagnosisInput): Draft | undefined {
+  const loss = describeMarkedLoss(group, behaviour);
+  if (loss === undefined) return undefined;
+  return { kind: 'lostTopic', severity: 'error', text: toClause(loss.cause), advice: loss.remedy };
+}
 
 export function missingTopics(text: string): Draft {
   return {
@@ -51,7 +59,7 @@ export function mispartitionedTopics(text: string): Draft {
     severity: 'error',
     text,
     advice:
-      'Kafka Streams stops on this error. Topics that are joined need equal partition counts. If a source topic has grown, stop all instances, and add the same partitions to the internal topics; a key that moves then starts without its state. Or reset the application, but only if its input is still complete: that discards all state and the records in repartition topics, and repeats the output. If "headgate groups why --steps" shows that a changelog was deleted, keep the state directories: they hold the only copy of its state.',
+      'Kafka Streams stops on this error. Topics that are joined need equal partition counts. If a source topic has grown, stop all instances, and add the same partitions to the internal topics; a key that moves then starts without its state. Or reset the application, but only if its input is still complete: that discards all state and the records in repartition topics, and repeats the output. If a changelog was deleted and created again, keep the state directories, which may hold the only copy of its state.',
   };
 }
 

@@ -22,7 +22,9 @@ export function drainView(progress: ProcessProgress, names: MemberNames): Proces
     processId,
     name: names.processes.nameOf(processId),
     state,
-    summary: summaryOf(state, remaining),
+    summary: progress.hasLostTopic
+      ? 'cannot finish its drain, because the group has lost a topic'
+      : summaryOf(state, remaining),
     remaining,
     waitingFor: tasks.slice(0, LISTED_MAX).map((wait) => waitView(wait, names)),
     expiresAtMs,

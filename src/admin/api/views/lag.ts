@@ -1,7 +1,9 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import { lagBetween, offsetsByTask } from '../../../../machines/model/lag.ts';
+import type { Behaviour } from '../../../../machines/model/profile.ts';
 import { forEachTask, taskKey } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
+import { describeMarkedLoss } from '../../../../machines/topology/lost-topics.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import { selectSubject } from '../../../lag/inputs.ts';
 import type { LagReader } from '../../../lag/ports.ts';
@@ -95,7 +97,7 @@ export function* lagView(
     ...lag,
     ...counts,
   }));
-  const obstacle = 'inputs' in subject ? undefined : obstacleOf(subject);
+  const obstacle = 'inputs' in subject ? undefined : obstacleOf(subject, dependencies.behaviour);
   const owners = selected.flatMap(({ task }) => holders.get(task)?.owner ?? []);
   const absence =
     'inputs' in subject ? absenceOf(groupId, owners, dependencies) : changeSince(sample, subject);
@@ -193,11 +195,14 @@ function changeSince(sample: LagSample | undefined, { group }: GroupView): strin
   return isCurrent ? undefined : 'its topology has changed since the last sample';
 }
 
-function obstacleOf({ group, transient }: GroupView): string | undefined {
+function obstacleOf({ group, transient }: GroupView, behaviour: Behaviour): string | undefined {
+  const loss = describeMarkedLoss(group, behaviour);
+  if (loss !== undefined) return toClause(loss.cause);
   if (group.members.size === 0) return undefined;
   if (transient.shutdownRequestedBy !== undefined) return 'a member requested a shutdown';
   const problem = transient.configured?.problem;
-  const isLasting = problem !== undefined && problem.status !== 'MISSING_INTERNAL_TOPICS';
+  const isLasting =
+    problem !== undefined && !problem.isLoss && problem.status !== 'MISSING_INTERNAL_TOPICS';
   return isLasting ? toClause(problem.detail) : undefined;
 }
 
