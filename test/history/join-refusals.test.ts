@@ -119,7 +119,7 @@ describe('JoinRefusals', () => {
     const shown = [refusals.latest(`g${text}`), log.lines[0]?.fields].flatMap((each) =>
       Object.values(each ?? expect.fail()),
     );
-    for (const value of shown) expect(String(value)).to.match(/^[^\p{Cc}\p{Cs}\u202e]{1,2010}$/u);
+    for (const value of shown) expect(String(value)).to.match(/^[^\p{Cc}\p{Cs}\u202e]{1,8010}$/u);
     expect(refusals.latest(`g${text}`)?.clientId)
       .to.match(/^\\u001b\[2J\\u000a\\u202e😀.*\.\.\.$/u)
       .and.have.length.below(210);

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import { newMember } from '../../machines/model/empty.ts';
+import { resolveBehaviour } from '../../machines/model/profile.ts';
 import { NO_HELD_TASKS } from '../../machines/model/tasks.ts';
 import { lagView } from '../../src/admin/api/views/lag.ts';
 import { NO_COMMIT } from '../../src/lag/ports.ts';
@@ -171,6 +172,7 @@ describe('lag during a rollout', () => {
       coordinator: { view: () => simulation.groups.get('g') },
       lag: simulation.sampler,
       settings: { group: () => ({}) },
+      behaviour: resolveBehaviour('kip'),
       clock: simulation.clock,
     } as never;
     const query = { member: undefined, subtopology: undefined, task: undefined, limit: 10 };
