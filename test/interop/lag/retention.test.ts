@@ -68,19 +68,30 @@ const SCENARIOS: readonly Scenario[] = [
     id: 'backfill',
     title: 'names a few records with old timestamps that retention deletes during a short stop',
     async run(app) {
-      await app.createTopics();
+      const backfill = (count: number) => app.produce(count, { now: false, ts: -TEN_DAYS_MS });
+      const expires = (offset: number) =>
+        waitFor(`the log to start at ${offset}`, async () => {
+          const starts = await app.rig.client.call('startOffsets', { topic: app.input });
+          return (starts as number[])[0] === offset;
+        });
+      // Retention must not delete the first two rounds before the application has read them.
+      await app.createTopics(undefined, { 'retention.ms': '-1' });
       await app.start('a', COUNT);
       await app.running();
-      await app.produce(2 * KEYS);
+      await backfill(2 * KEYS);
       await commits(app, 2 * KEYS);
+      await app.tool(
+        'kafka-configs',
+        '--alter',
+        '--topic',
+        app.input,
+        '--delete-config',
+        'retention.ms',
+      );
+      await expires(2 * KEYS);
       await app.close('a');
-      // Retention would keep the third round in a segment that also has newer records.
-      await app.rig.client.call('deleteRecords', { topic: app.input, partition: 0 });
-      await app.produce(KEYS, { now: false, ts: -TEN_DAYS_MS });
-      await waitFor('the retention', async () => {
-        const starts = await app.rig.client.call('startOffsets', { topic: app.input });
-        return (starts as number[])[0] === 3 * KEYS;
-      });
+      await backfill(KEYS);
+      await expires(3 * KEYS);
       await app.start('a', COUNT);
       await app.produce(KEYS);
       await commits(app, 4 * KEYS);
