@@ -30,7 +30,8 @@ const GONE_IDS_MAX = 8;
  *
  * New topics and partitions take effect immediately. A loss, which is a deletion, a lower partition
  * count or a new topic id, must be confirmed after a delay, by another broker if one responds.
- * Otherwise one lagging broker could make a group lose its tasks. After a restart or a failover, the
+ * Otherwise one lagging broker could make a group lose its tasks. The return of a deleted id must be
+ * confirmed too, or that broker could restart a group that the deletion has stopped. After a restart or a failover, the
  * cache has no earlier report to compare with, so a group names the ids that it {@link expect}s.
  */
 export class TopicMetadataCache {
@@ -105,7 +106,8 @@ export class TopicMetadataCache {
     const goneIds = [before?.topicId ?? [], ...(this.#expectedIds.get(name) ?? [])]
       .flat()
       .filter((id) => isGone(id, after));
-    if (isLoss(before, after) || goneIds.length > 0) {
+    const isReturn = before === null && after !== null && this.view().isGone?.(name, after.topicId);
+    if (isLoss(before, after) || goneIds.length > 0 || isReturn) {
       const first = this.#unconfirmed.get(name);
       if (first === undefined || !isDeepStrictEqual(first.metadata, after)) {
         this.#unconfirmed.set(name, { metadata: after, source, atMs: nowMs });

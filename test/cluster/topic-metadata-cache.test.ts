@@ -21,6 +21,19 @@ describe('TopicMetadataCache after broker a reports a deletion', () => {
   }
 });
 
+describe('TopicMetadataCache after a confirmed deletion', () => {
+  it('accepts the return of the deleted id only from two brokers', () => {
+    const cache = new TopicMetadataCache(2_000);
+    cache.apply({ name, metadata, source: 'a' }, 0);
+    cache.apply({ name, metadata: 'missing', source: 'a' }, 0);
+    cache.apply({ name, metadata: 'missing', source: 'b' }, 2_000);
+    cache.apply({ name, metadata, source: 'c' }, 3_000);
+    expect(cache.exists(name)).to.equal(false);
+    cache.apply({ name, metadata, source: 'a' }, 5_000);
+    expect(cache.exists(name)).to.equal(true);
+  });
+});
+
 describe('the views of a TopicMetadataCache', () => {
   it('share a topic that a poll has reported again, and keep what they showed', () => {
     const cache = new TopicMetadataCache(2_000);
