@@ -6,7 +6,8 @@ import {
 } from '../../../src/gateway/handlers/heartbeat-guard.ts';
 import { responseBody, withBody } from '../../../src/gateway/proxy/local-response.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { GroupFixture, statusesOf } from '../../support/machines/group-fixture.ts';
+import { GroupFixture, statusesOf, topologyOf } from '../../support/machines/group-fixture.ts';
+import { GuardedGroup } from '../../support/machines/guarded-group.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { incoming } from '../../support/server/incoming.ts';
 
@@ -86,6 +87,34 @@ describe('HeartbeatGuard', () => {
       await clock.advance(1_000);
       expect(String(await response)).to.contain('MISSING_SOURCE_TOPICS');
     });
+  });
+
+  it('extends a session before its heartbeat waits for the confirmation of a loss', async () => {
+    const group = new GuardedGroup();
+    group.run(topologyOf('T'), 'A');
+    group.isConfirmed = false;
+    group.delete('app-store-changelog');
+    const extended: string[] = [];
+    const clock = new ManualClock();
+    const guard = new HeartbeatGuard({
+      coordinator: () => ({
+        view: () => group.coordinator.entry,
+        extendSession: (_groupId: string, memberId: string) => extended.push(memberId),
+      }),
+      placeholders: { isFenced: () => false },
+      migrations: { isMigrating: () => false },
+      topics: {
+        view: () => group.coordinator.context().topics,
+        ensureCached: async () => true,
+        isCached: () => true,
+        confirmIds: () => new Promise(() => undefined),
+      },
+      clock,
+    } as unknown as HeartbeatGuardDependencies);
+    const memberFields = { groupId: 'g', memberId: 'A', memberEpoch: 1 };
+    void guard.handler(async () => 'close' as const)({ ...incoming(0), memberFields });
+    await clock.advance(1);
+    expect(extended).to.deep.equal(['A']);
   });
 
   it('passes on the join of a known member only once the ownership of its shard is confirmed', async () => {
