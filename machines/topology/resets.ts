@@ -46,7 +46,9 @@ export function decideStop(
 ): GroupDecision<undefined> {
   const builder = new DecisionBuilder(entry ?? emptyGroupEntry(groupId), context);
   const group = entry?.group;
-  if (group?.members.size === 0 && group.groupEpoch === groupEpoch && dependsOnReset(group)) {
+  // A repeated attempt may have read the offsets of a reset.
+  const isDue = group?.members.size === 0 && group.knownTopics.offsetsAtStop === null;
+  if (isDue && group.groupEpoch === groupEpoch && dependsOnReset(group)) {
     // A topic that has replaced a lost one is empty, which says nothing about the lost one.
     const disposable = group.knownTopics.topics.filter(
       (topic) => readTopics.includes(topic.name) && conditionOf(topic, context.topics) === 'intact',

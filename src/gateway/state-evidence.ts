@@ -45,14 +45,15 @@ export type StateEvidenceDependencies = {
 /** Committed offsets by topic and partition. */
 type Offsets = ReadonlyMap<string, ReadonlyMap<number, bigint>>;
 
-/** The attempts outlast the transaction timeout of Kafka Streams. Much later, offsets may be those of a reset. */
+/** The attempts outlast the transaction timeout of Kafka Streams. They delay a reset on the brokers. */
 const STOP_ATTEMPTS_MAX = 30;
 const STOP_RETRY_MS = 1_000;
 
 export class StateEvidence implements GroupWatcher {
   readonly #deps: StateEvidenceDependencies;
   readonly #warnings: Pick<Log, 'warn'>;
-  readonly #runningGroups = new Set<string>();
+  /** The epoch at which each group was last seen empty. A join and a leave can share one write. */
+  readonly #emptyEpochs = new Map<string, number | 'running'>();
   readonly #stopsInProgress = new Map<string, Promise<void>>();
   #isClosed = false;
 
@@ -64,24 +65,37 @@ export class StateEvidence implements GroupWatcher {
   /** Starts storing the offsets of a group that has become empty. */
   groupChanged(groupId: string, state: GroupState): void {
     if (state !== 'Empty' && state !== 'Dead') {
-      this.#runningGroups.add(groupId);
+      this.#emptyEpochs.set(groupId, 'running');
       return;
     }
-    if (!this.#runningGroups.delete(groupId)) return;
+    const before = this.#emptyEpochs.get(groupId);
     const view = this.#deps.coordinator().view(groupId);
-    if (view === undefined || !this.#deps.behaviour.guardsState) return;
+    if (view === undefined) {
+      this.#emptyEpochs.delete(groupId);
+      return;
+    }
     const { group, transient } = view;
-    // If no member was heard since the load, the application may have been reset while Headgate was down.
-    const wasHeard = transient.configured !== undefined;
-    if (!wasHeard && !group.knownTopics.topics.some(({ isLost }) => isLost)) return;
+    const { topics, offsetsAtStop } = group.knownTopics;
+    this.#emptyEpochs.set(groupId, group.groupEpoch);
+    if (before === group.groupEpoch || offsetsAtStop !== null) return;
+    if (!this.#deps.behaviour.guardsState || !dependsOnReset(group)) return;
+    // If no member was heard since the load, the application may have been reset while Headgate was
+    // down. A group with a loss needs the offsets in any case, or no later reset could be seen.
+    const wasHeard = before !== undefined && transient.configured !== undefined;
+    if (!wasHeard && !topics.some(({ isLost }) => isLost)) return;
     const recording = this.#recordStop(group).finally(() => {
       if (this.#stopsInProgress.get(groupId) === recording) this.#stopsInProgress.delete(groupId);
     });
     this.#stopsInProgress.set(groupId, recording);
   }
 
+  /** Returns the storing of a stopped group's offsets, if that is in progress. It never rejects. */
+  pendingStop(groupId: string): Promise<void> | undefined {
+    return this.#stopsInProgress.get(groupId);
+  }
+
   shardUnloaded(_shard: number, groupIds: readonly string[]): void {
-    for (const groupId of groupIds) this.#runningGroups.delete(groupId);
+    for (const groupId of groupIds) this.#emptyEpochs.delete(groupId);
   }
 
   close(): void {
