@@ -28,7 +28,7 @@ function readTable(section: Exception['section']): string[][] {
 
 /** Returns the cases of each numbered promise: the items of the list under it, and its known gaps. */
 function readPromises(): Map<number, string[]> {
-  const text = ['promises', 'several-instances', 'direct-mode']
+  const text = ['promises', 'several-instances', 'direct-mode', 'state']
     .map((anchor) => readSection(`guarantees.md#${anchor}`))
     .join('');
   const [, ...promises] = text.split(/^\*\*(?=\d+\. )/m);

@@ -21,6 +21,10 @@ const knownGap = (promises: number | readonly number[], quote: string): Exceptio
   ...ofPromise(promises, quote),
   section: 'guarantees.md#known-gaps',
 });
+const unnoticedLoss = (quote: string): Exception => ({
+  ...ofPromise(12, quote),
+  section: 'guarantees.md#state',
+});
 const gapWithoutAction = (promises: number | readonly number[], quote: string): Exception => ({
   ...ofPromise(promises, quote),
   section: 'internals/protocol.md#gaps-that-need-no-action',
@@ -116,6 +120,17 @@ export const EXCEPTIONS = {
     ...ofPromise(11, 'a late commit through the gateway'),
     section: 'guarantees.md#direct-mode',
   },
+
+  noTopicIds: unnoticedLoss('the cluster reports no topic ids'),
+  untrackedTopic: unnoticedLoss('the topic matches a pattern'),
+  assumedReset: unnoticedLoss('the stopped group has no offsets'),
+  unknownStop: unnoticedLoss('does not know the offsets at the stop'),
+  earlierLoss: unnoticedLoss("the loss precedes the group's migration"),
+  forgottenReader: knownGap(12, 'before the heartbeat of a member that was reading it'),
+  expiringTable: knownGap(12, 'has a topic with a retention'),
+  oldTimestamps: knownGap(12, "timestamps are older than a topic's retention"),
+  addedPartitions: knownGap(12, 'no internal topic stops the application'),
+  sharedApplicationId: knownGap(12, 'two programs have the same application id'),
 
   // The goals of placement that go beyond the promises
   memberDown: placementGap('a member is down'),
