@@ -1,9 +1,10 @@
 import { expect } from 'chai';
 import { extended, IS_EXTENDED } from '../support/extended.ts';
+import { checkDeployments } from '../support/rollouts/play-deployments.ts';
 import { type checkUpdates, QUICK_SERIES } from '../support/rollouts/play-updates.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 import { type Reached, walkRollout } from './rollouts.ts';
-import { importMutated, RETURN_MUTANTS, RULE_MUTANTS } from './update-mutants.ts';
+import { importMutated, RETURN_MUTANTS, RULE_MUTANTS, STATE_MUTANTS } from './update-mutants.ts';
 
 const WALK_SEEDS = 15;
 /** The search ends at the first failure. About one walk in 250 shows the rarest mutant. */
@@ -20,6 +21,17 @@ const EVENTS = [
   'a return to an epoch above 0',
   'a return during an assignor run',
 ];
+
+const DEPLOYMENT_SEEDS = 150;
+const VERDICTS = [
+  'a shifted store is refused',
+  'a dropped repartition topic is refused',
+  'a store with other inputs is refused',
+  'a store beside an added or removed one is refused',
+  'an unchanged application is adopted',
+  'a renamed store is adopted',
+  'a return is adopted',
+].flatMap((verdict) => [`${verdict} in a running group`, `${verdict} in an empty group`]);
 
 function tryEachSeed(chosen: readonly number[], check: (seed: number) => unknown): () => void {
   return () => {
@@ -41,7 +53,25 @@ describe('generated rollouts', () => {
     expect(reached).to.include.keys(EVENTS);
   });
 
+  it('refuse each accidental shift or swap of state, and no safe change', () => {
+    const shown = seeds(IS_EXTENDED ? 2_000 : DEPLOYMENT_SEEDS).flatMap(checkDeployments);
+    if (!isReplay) expect([...new Set(shown)]).to.have.members(VERDICTS);
+  });
+
   extended(() => {
+    describe('the deployments fail without', () => {
+      for (const mutant of STATE_MUTANTS) {
+        it(mutant.rule, async () => {
+          const mutated = await importMutated<{ checkDeployments: typeof checkDeployments }>(
+            '../support/rollouts/play-deployments.js',
+            mutant,
+          );
+          const chosen = MUTANT_SEEDS.slice(0, DEPLOYMENT_SEEDS);
+          expect(tryEachSeed(chosen, mutated.checkDeployments)).to.throw(mutant.expectedFailure);
+        });
+      }
+    });
+
     describe('the walks fail without', () => {
       for (const mutant of RETURN_MUTANTS) {
         it(mutant.rule, async () => {

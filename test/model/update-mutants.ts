@@ -61,6 +61,39 @@ export const RULE_MUTANTS: readonly UpdateMutant[] = [
   },
 ];
 
+/** The generated deployments must detect these. */
+export const STATE_MUTANTS: readonly UpdateMutant[] = [
+  {
+    rule: 'the refusal of a shifted store in an empty group',
+    edit: ['state-risks', 'shiftedChangelogs(old, next).dropped', '[]'],
+    expectedFailure: /a shifted store is adopted/,
+  },
+  {
+    rule: 'the refusal of a dropped repartition topic in an empty group',
+    edit: ['state-risks', 'droppedRepartitionTopics(old, next)', '[]'],
+    expectedFailure: /a dropped repartition topic is adopted/,
+  },
+  {
+    rule: 'the refusal of a store with other inputs',
+    edit: ['state-risks', '!keepsInputs(from, to)', 'false'],
+    expectedFailure: /a store with other inputs is adopted/,
+  },
+  {
+    rule: 'the refusal of a store beside an added or removed one',
+    edit: [
+      'state-risks',
+      'removed.has(stemIn(from, name)) || added.has(stemIn(to, name))',
+      'false',
+    ],
+    expectedFailure: /a store beside an added or removed one is adopted/,
+  },
+  {
+    rule: 'the stored previous topology',
+    edit: ['stored-topologies', 'previousTopology(builder, value)', 'undefined'],
+    expectedFailure: /a return is refused/,
+  },
+];
+
 /** The walks of generated rollouts must detect these. */
 export const RETURN_MUTANTS: readonly UpdateMutant[] = [
   {

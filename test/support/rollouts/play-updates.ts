@@ -66,14 +66,16 @@ export function findViolation({ outcome, isWarned, harms, history }: Verdict): s
   return harm && [`Invariant ${harm.invariant}: ${harm.text}`, ...history].join('\n');
 }
 
-class UpdatedGroup {
+/** A group whose members run generated versions, and the topics that those have created. */
+export class UpdatedGroup {
   readonly running = new Map<string, Version>();
-  readonly #fixture = new GroupFixture();
-  readonly #topics: Record<string, number> = { ...INPUTS };
+  readonly topics: Record<string, number> = { ...INPUTS };
+  readonly #fixture: GroupFixture;
   readonly #adopted = new Map<number, Version>();
   readonly #history: string[] = [];
 
-  constructor(first: Version) {
+  constructor(first: Version, fixture = new GroupFixture()) {
+    this.#fixture = fixture;
     const { coordinator } = this.#fixture;
     coordinator.verifiesRecords = false;
     for (const [name, count] of Object.entries(INPUTS)) coordinator.setTopic(name, count);
@@ -91,7 +93,7 @@ class UpdatedGroup {
       [...this.running.values()],
       this.#adopted.get(this.epoch) ?? version,
       version,
-      this.#topics,
+      this.topics,
     );
     const earlierDoubt = coordinator.entry.transient.updates.doubt;
     if (isDirect) directMembers.add(name);
@@ -122,6 +124,11 @@ class UpdatedGroup {
     this.#history.push(`The members send heartbeats, and the group has epoch ${this.epoch}`);
   }
 
+  /** Lets the running members complete their assignment, which also makes the group ready. */
+  settle(): void {
+    this.#fixture.settle(...this.running.keys());
+  }
+
   /** Release 0.4.0 stores only the group's own topology. */
   failOver(losesOtherTopologies: boolean): void {
     const { coordinator } = this.#fixture;
@@ -139,7 +146,7 @@ class UpdatedGroup {
       const response = this.#fixture.join(name, { with: { topology } });
       for (const created of coordinator.createdTopics.splice(0)) {
         const [topic = '', count] = created.split(':');
-        this.#topics[topic] = Number(count);
+        this.topics[topic] = Number(count);
         coordinator.setTopic(topic, Number(count));
       }
       if (response?.error !== 'COORDINATOR_LOAD_IN_PROGRESS' || attempt === 4) return response;

@@ -21,9 +21,12 @@ type Edit = (application: Application) => unknown;
 export class VersionGenerator {
   readonly #random: SeededRandom;
   readonly #versions: Version[] = [];
+  readonly #swapsLogic: boolean;
   #lastId = 0;
 
-  constructor(random: SeededRandom) {
+  /** @param options.swapsLogic Whether operators may exchange their generated names. */
+  constructor(random: SeededRandom, { swapsLogic = false } = {}) {
+    this.#swapsLogic = swapsLogic;
     this.#random = random;
   }
 
@@ -34,8 +37,17 @@ export class VersionGenerator {
   }
 
   next({ application }: Version, epoch: number): Version {
-    const edits = [...this.#additions, ...this.#changes];
+    const edits = [...this.#additions, ...this.#changes, ...(this.#swapsLogic ? this.#swaps : [])];
     return this.#edit(application, epoch, edits, 1 + this.#random.below(2));
+  }
+
+  /** Gives an explicitly named store another name. Returns undefined if there is none. */
+  renameStore(version: Version, epoch: number): Version | undefined {
+    const application = structuredClone(version.application);
+    const store = this.#pick(application.resources.filter((one) => isStore(one) && one.name));
+    if (store === undefined) return undefined;
+    store.name = `name${++this.#lastId}`;
+    return deriveVersion(application, epoch);
   }
 
   #edit(start: Application, epoch: number, edits: readonly Edit[], count: number): Version {
@@ -47,7 +59,8 @@ export class VersionGenerator {
       removeUnused(application);
       if (JSON.stringify(application) === before) continue;
       const edited = deriveVersion(application, epoch);
-      if (!isValid(edited) || this.#versions.some((other) => swapsLogic(other, edited))) continue;
+      const isSwap = !this.#swapsLogic && this.#versions.some((other) => swapsLogic(other, edited));
+      if (isSwap || !isValid(edited)) continue;
       version = edited;
       remaining--;
     }
@@ -120,6 +133,16 @@ export class VersionGenerator {
     ({ resources }) => {
       const resource = this.#pick(resources.filter(({ kind }) => kind === 'REPARTITION'));
       if (resource !== undefined) resource.partitions = this.#random.below(4);
+    },
+  ];
+
+  readonly #swaps: readonly Edit[] = [
+    ({ stages }) => stages.reverse(),
+    // Another count is declared before or after the others.
+    ({ stages, resources }) => {
+      resources.push({ id: ++this.#lastId, kind: 'AGGREGATE' });
+      const stage = newStage({ topics: [this.#input()], operators: [this.#lastId] });
+      stages.splice(this.#random.below(2) * stages.length, 0, stage);
     },
   ];
 
