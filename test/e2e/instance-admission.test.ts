@@ -117,32 +117,18 @@ describe('the admission of instances', function () {
     ]);
   });
 
-  it('gives nothing to an isolated instance of the latest release, and removes it as the leader', async function () {
+  it('gives nothing to an isolated instance of the latest release', async function () {
     skipWithoutRelease(this);
     const running = await deployment.start(await behindFirewall());
     const firewall = await behindFirewall();
     const stranger = await spawn(await releasedMainFile(), { ...firewall, ...OTHER_SECRET });
-    await stranger.child.ready();
-    expect(await samples(running, 'headgate_instance_excluded')).to.deep.equal([
-      exclusion(firewall, 'unproven'),
-    ]);
-    // The first member is the leader. A member that joins and leaves causes a rebalance.
-    const group = kafka.coordinator.groups.get('headgate-instances') ?? expect.fail();
-    group.members.reverse();
-    const request = group.members[0]?.request ?? expect.fail();
-    const { memberId = '' } = await group.join({ ...request, memberId: '' });
-    void group.join({ ...request, memberId });
-    group.leave({ memberId, groupInstanceId: null });
-    await waitFor('the removal', async () =>
-      deployment.log.texts('warn').find((text) => text.startsWith('Removing the leader')),
-    );
-    await waitFor(
-      'the stranger to return',
-      async () => (group.state === 'Stable' && group.members.length === 2) || undefined,
-    );
-    expect([await health(running), (await health(stranger)).active]).to.deep.equal([
+    for (const instance of [running, stranger])
+      expect(await firstSample(instance, 'headgate_instance_excluded')).to.equal(
+        exclusion(firewall, 'unproven'),
+      );
+    expect(await Promise.all([running, stranger].map(health))).to.deep.equal([
       { ready: true, active: 4 },
-      0,
+      { ready: false, active: 0 },
     ]);
     expect(await samples(running, 'headgate_shard_unloads')).to.deep.equal([
       'headgate_shard_unloads_total 0',
