@@ -64,9 +64,11 @@ async function observeClassicGroup(build: Build, server: Server) {
     const flags = [`--admin=${server.admin}`, `--bootstrap=127.0.0.1:${server.port}`, '--json'];
     return {
       list: keysOf(await server.get('/api/classic-groups')),
-      commands: await collect(['describe', 'members'], async (command) =>
-        keysOf(await build.json(['groups', command, 'classic', ...flags])),
-      ),
+      commands: await collect(['describe', 'members'], async (command) => {
+        const keys = keysOf(await build.json(['groups', command, 'classic', ...flags]));
+        // The group has findings only if the machine is slow.
+        return new Set([...keys].filter((key) => !key.includes('.findings[]')));
+      }),
     };
   } finally {
     group.kill();

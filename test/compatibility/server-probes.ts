@@ -34,6 +34,9 @@ const QUERIES = [
 const OVERRIDE_SOURCES = [1, 2, 3, 8];
 /** The key prefix of Kafka's binary records. All other stored values are JSON. */
 const RECORD_PREFIX = '10';
+/** Runtime metrics vary by platform. The others wait for a diagnosis or a lag sample. */
+const VARYING_METRICS =
+  /^(nodejs|process)_|^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks|restoring_tasks|deleted_records_total)\{/;
 
 /** Reads everything that the scenario stores. */
 export async function readStoredData(server: Server, mode: Mode) {
@@ -218,7 +221,7 @@ async function readStoredShapes(dataDir: string) {
   );
 }
 
-/** Lists metric types, series and labels, except the runtime metrics that vary by platform. */
+/** Lists metric types, series and labels, except those that vary between runs. */
 export async function readMetrics({ request }: Server): Promise<Set<string>> {
   const text = await (await request('/metrics')).text();
   const found = text.split('\n').flatMap((line) => {
@@ -230,5 +233,5 @@ export async function readMetrics({ request }: Server): Promise<Set<string>> {
       .map((label) => `${name}{${label.replace(/^(le|version)=.*/, '$1')}}`)
       .concat(`${name}{}`);
   });
-  return new Set(found.filter((line) => !/^(nodejs|process)_/.test(line)));
+  return new Set(found.filter((line) => !VARYING_METRICS.test(line)));
 }

@@ -13,12 +13,12 @@ const ENUM_PATH =
   /\.(state|groupState|groupType|protocolType|type|cause|role|until|warming|leaving|landing|fault|status|assignor|why|source|mode)$/;
 
 /**
- * Never recorded: overdue members, the holds in a command's output, a late diagram, the series that
- * wait for a diagnosis or a lag sample, and the reasons of the moves in a journal. `observation.json`
- * pins the holds, and `assignments.json` the codes of those reasons.
+ * Never recorded: overdue members, the holds in a command's output, a late diagram, and the reasons
+ * of the moves in a journal. `observation.json` pins the holds, and `assignments.json` the codes of
+ * those reasons.
  */
 const TIMING_DEPENDENT =
-  /\.silent\b|^\$(\.live\..*|\[\]\.waitingFor\[\])\.holds?\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = |^headgate_group_(findings|severity|members|lag_\w+|stalled_tasks|restoring_tasks|deleted_records_total)\{/;
+  /\.silent\b|^\$(\.live\..*|\[\]\.waitingFor\[\])\.holds?\b|\.svgError:|\.deadlineAtMs:|^\$\.report\.moves.* = /;
 
 /** Never recorded either: a transition's cause is a sentence, unlike a journal entry's. */
 const PROSE = /\.(definition|transitions)\[\]\.cause = /;

@@ -22,7 +22,8 @@ const run = promisify(execFile);
 /** Skips the test or suite, with a notice, in a shallow clone or a source archive. */
 export function skipWithoutRelease(test: Context): void {
   const found = spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: PROJECT_ROOT });
-  if (found.status !== 0) skipOrFail(test, `the Git history lacks the released commit ${LAST_RELEASE}`);
+  if (found.status !== 0)
+    skipOrFail(test, `the Git history lacks the released commit ${LAST_RELEASE}`);
 }
 
 /** Builds the last release from the Git history on first use, and returns its directory. */
