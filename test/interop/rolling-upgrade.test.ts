@@ -64,5 +64,6 @@ extendedSuite('a rolling upgrade and a rollback, with default settings', () => {
     }
     const { actual, expected } = await workload.finish();
     expect(actual).to.deep.equal(expected);
+    expect(instances.warnings).to.deep.equal([]);
   });
 });

@@ -10,6 +10,8 @@ const HOST = '127.0.0.1';
 /** The bootstrap port, and one for each of three brokers. */
 const PORT_COUNT = 4;
 const FRAME_BYTES_MAX = 2 ** 30;
+/** The first byte of a TLS connection, which is passed on without a delay. */
+const TLS_HANDSHAKE = 0x16;
 
 /** A load balancer that, like a Kubernetes Service, never closes a connection by itself. */
 export class Balancer {
@@ -57,8 +59,11 @@ export class Balancer {
     // Every request to Headgate has a response, and they arrive in order.
     const delaysMs: number[] = [];
     let written = Promise.resolve();
+    let isTls: boolean | undefined;
     client.on('data', (chunk: Buffer) => {
       server.write(chunk);
+      isTls ??= chunk[0] === TLS_HANDSHAKE;
+      if (isTls) return;
       for (const frame of requests.push(chunk)) {
         const { apiKey, clientId } = decodeRequestHeader(frame);
         const isHeartbeat = apiKey === apis.StreamsGroupHeartbeat.key;
@@ -66,6 +71,7 @@ export class Balancer {
       }
     });
     server.on('data', (chunk: Buffer) => {
+      if (isTls) return void client.write(chunk);
       for (const frame of responses.push(chunk)) {
         const response = Buffer.concat([Buffer.alloc(4), frame]);
         response.writeInt32BE(frame.length);

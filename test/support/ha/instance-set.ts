@@ -82,6 +82,11 @@ export class InstanceSet {
     return [...lines, ...this.#balancers.flatMap(({ log }) => log)];
   }
 
+  /** The lines of {@link log} in which an instance warns or reports an error. */
+  get warnings(): readonly string[] {
+    return this.log.filter((line) => /"level":"(warn|error|fatal)"/.test(line));
+  }
+
   /** The load balancers that have run, oldest first. */
   get balancers(): readonly Haproxy[] {
     return this.#balancers;
