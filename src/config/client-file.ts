@@ -3,7 +3,7 @@ import { describeFileError } from '../lib/file-errors.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
 import { type Entry, fileEntries } from './entries.ts';
 import { nearestName } from './nearest-name.ts';
-import { PropertiesError } from './properties.ts';
+import { PROPERTY_NOT_UTF8, PropertiesError } from './properties.ts';
 import type { ConfigIssue } from './resolve.ts';
 import { clientSettings, isClientSetting, UPSTREAM_PREFIX } from './settings/upstream-security.ts';
 
@@ -32,6 +32,9 @@ export function readClientFile(
       // Unknown keys are ignored. An invalid byte, such as a no-break space in ISO-8859-1, must not
       // make `security.protocol` unknown, so the key is matched without it and is then rejected.
       const key = withoutInvalidBytes(entry.key);
+      // Such a byte in an indent turns a property into a value, or a comment into a property.
+      if (key !== entry.key && /^([#!]|$)/.test(key))
+        throw new PropertiesError(entry.property.line, PROPERTY_NOT_UTF8);
       return { ...entry, key, name: UPSTREAM_PREFIX + key, source: 'upstream.config' };
     });
   } catch (error) {

@@ -20,7 +20,7 @@ export type Flags = Readonly<Record<string, string>> | readonly (readonly [strin
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** @throws {PropertiesError} If the text has a syntax error. */
-export function fileEntries(file: string, text: string): readonly Entry[] {
+export function fileEntries(file: string, text: string): readonly Required<Entry>[] {
   return [...parseProperties(text)].map(([name, property]) => ({
     name,
     key: name,

@@ -177,12 +177,23 @@ describe('file encodings', () => {
     ['ssl.key.password=hü\\\n  nter2', settings, 'ssl.key.password (FILE, line 1)'],
     ['upstream.sasl.password=hünter2', settings, 'upstream.sasl.password (FILE, line 1)'],
     ['\u00a0security.protocol=SSL', client, 'security.protocol (FILE, line 1)'],
+    ['\u00a0 security.protocol=SSL', client, 'FILE (line 1)'],
+    ['\u00a0# C:\\certs\\\nsecurity.protocol=SSL', client, 'FILE (line 1)'],
     ['clé=hunter2', provided, 'FILE, line 1'],
   ] as const) {
     it(`rejects the property ${JSON.stringify(text)} in ISO-8859-1`, async () => {
       expect(await outcome(latin1(text), read))
         .to.contain(`${error}: ${USE_ESCAPE}`)
         .and.not.contain('nter2');
+    });
+  }
+
+  for (const column of ['group', 'new offset']) {
+    it(`does not take the column "${column}" with an invalid byte for a note`, async () => {
+      const text = `topic;partition;offset;${column}\u00a0\nin;0;5;9\n`;
+      expect(await outcome(latin1(text), () => readOffsetsFile(file))).to.equal(
+        `FILE, line 1: ${NOT_UTF8}`,
+      );
     });
   }
 

@@ -4,7 +4,12 @@ import { readFileSync } from 'node:fs';
 import type { TopicPartition } from '../../client/client-api.js';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { partitionKey } from '../../client/partitions.ts';
-import { decodeText, hasInvalidBytes, NOT_UTF8 } from '../../lib/decode-text.ts';
+import {
+  decodeText,
+  hasInvalidBytes,
+  NOT_UTF8,
+  withoutInvalidBytes,
+} from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 
@@ -60,6 +65,10 @@ export function parseOffsets(text: string, path: string, warn?: Warn): readonly 
     const isSkipped = isComment(cells, header);
     const names = entries.size === 0 && !(header && isSkipped) && headerOf(cells);
     if (names) {
+      // Without the invalid bytes, a column may be one that the next checks reject.
+      const damaged = names.filter(hasInvalidBytes).map((name) => withoutInvalidBytes(name).trim());
+      if (damaged.map(columnName).some((name) => name === 'group' || COLUMNS.includes(name)))
+        throw usageError(`${location}: ${NOT_UTF8}`);
       if (COLUMNS.some((name) => names.indexOf(name) !== names.lastIndexOf(name)))
         throw usageError(`${location}: more than one column is a topic, partition or offset`);
       if (names.includes('group'))
@@ -100,8 +109,12 @@ export function parseOffsets(text: string, path: string, warn?: Warn): readonly 
 
 /** Returns the column names if the line is a header, which may be written as a comment. */
 function headerOf(cells: readonly string[]): readonly string[] | undefined {
-  const names = cells.map((cell) => cell.toLowerCase().replace(/^(#\s*)?(new[ _-]?)?/, ''));
+  const names = cells.map(columnName);
   return COLUMNS.every((name) => names.includes(name)) ? names : undefined;
+}
+
+function columnName(cell: string): string {
+  return cell.toLowerCase().replace(/^(#\s*)?(new[ _-]?)?/, '');
 }
 
 function startsWithPartition(cells: readonly string[]): boolean {
