@@ -103,11 +103,14 @@ export class TopicMetadataCache {
     }
     const before = this.#topics.get(name) ?? null;
     const after = metadata === 'missing' ? null : metadata;
-    const goneIds = [before?.topicId ?? [], ...(this.#expectedIds.get(name) ?? [])]
+    const expectedIds = this.#expectedIds.get(name) ?? new Set();
+    // A report of an expected id refutes the cached one, which may have come from a lagging broker.
+    const trusted = after !== null && expectedIds.has(after.topicId) ? null : before;
+    const goneIds = [trusted?.topicId ?? [], ...expectedIds]
       .flat()
       .filter((id) => isGone(id, after));
     const isReturn = before === null && after !== null && this.view().isGone?.(name, after.topicId);
-    if (isLoss(before, after) || goneIds.length > 0 || isReturn) {
+    if (isLoss(trusted, after) || goneIds.length > 0 || isReturn) {
       const first = this.#unconfirmed.get(name);
       if (first === undefined || !isDeepStrictEqual(first.metadata, after)) {
         this.#unconfirmed.set(name, { metadata: after, source, atMs: nowMs });

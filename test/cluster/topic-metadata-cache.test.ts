@@ -34,6 +34,17 @@ describe('TopicMetadataCache after a confirmed deletion', () => {
   });
 });
 
+describe('TopicMetadataCache whose first report has a former id', () => {
+  it('replaces that report at once by one with an expected id', () => {
+    const cache = new TopicMetadataCache(2_000);
+    cache.apply({ name, metadata: { ...metadata, topicId: 'former' }, source: 'a' }, 0);
+    cache.expect(name, 'id');
+    cache.apply({ name, metadata, source: 'b' }, 0);
+    expect(cache.view().topic(name)).to.equal(metadata);
+    expect(cache.view().isGone?.(name, 'former')).to.equal(false);
+  });
+});
+
 describe('the views of a TopicMetadataCache', () => {
   it('share a topic that a poll has reported again, and keep what they showed', () => {
     const cache = new TopicMetadataCache(2_000);
