@@ -131,11 +131,12 @@ function refuseLost(
   lost: readonly KnownTopic[],
   offsets: JoinEvidence['offsets'],
 ): HeartbeatDecision {
-  const { group, transient } = builder;
-  // The stored members may have stopped long ago, and the group may have been reset on the brokers.
-  const isUnheard =
-    group.members.size > 0 && transient.configured === undefined && !group.members.has(memberId);
-  if (isUnheard && !lost.some(({ isLost }) => isLost)) {
+  const { group } = builder;
+  // The members may have been killed, and the group then reset on the brokers. A member that still
+  // runs marks the loss with its next heartbeat. Otherwise the offsets of the empty group decide.
+  const hasOthers = group.members.size > 0 && !group.members.has(memberId);
+  const inUse = hasOthers && group.topology ? knownTopicsOf(group, group.topology) : [];
+  if (lost.some((topic) => inUse.includes(topic)) && !lost.some(({ isLost }) => isLost)) {
     const text = 'A topic of the group was deleted. Waiting to learn whether its members still run';
     return respond(builder, 'COORDINATOR_LOAD_IN_PROGRESS', text);
   }

@@ -47,6 +47,8 @@ describe('A lost topic', () => {
       const group = running('A');
       group.directMembers.add('B');
       group.delete(CHANGELOG);
+      expect(group.start('B', { ...APP, epoch: 1 })).to.include('whether its members still run');
+      group.heartbeat('A');
       expect(group.start('B', { ...APP, epoch: 1 })).to.equal(REFUSED);
       expect(group.coordinator.createdTopics).to.deep.equal([]);
     });
