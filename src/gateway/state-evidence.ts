@@ -4,7 +4,7 @@
  */
 
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
-import type { Clock, GroupWatcher, Log } from '../../actors/ports.ts';
+import type { Clock, GroupWatcher, Log, SettingsPort } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { xxh3 } from '../../machines/lib/xxh3.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
@@ -31,12 +31,15 @@ import { UpstreamError } from '../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../wire/messages/offset-fetch.ts';
 import { rejection } from './placeholder/failure.ts';
+import type { Placeholders } from './placeholder/placeholders.ts';
 
 export type StateEvidenceDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly upstream: Pick<UpstreamClient, 'withCoordinator' | 'requestAny'>;
   readonly topics: Pick<UpstreamTopics, 'view' | 'ensureCurrent'>;
   readonly offsetSource: Pick<OffsetSource, 'logOffsets' | 'findRecord'>;
+  readonly placeholders: () => Pick<Placeholders, 'wasEvictedSince'>;
+  readonly settings: Pick<SettingsPort, 'group'>;
   readonly behaviour: Behaviour;
   readonly clock: Clock;
   readonly log: Log;
@@ -122,9 +125,13 @@ export class StateEvidence implements GroupWatcher {
     return { changelogConfigs, offsets: this.#digests(offsets) };
   }
 
-  /** Never rejects. */
+  /**
+   * Stores the offsets, unless they may be those of a reset. That is so if the placeholder was evicted
+   * while the group waited for a killed member's session to expire. Never rejects.
+   */
   async #recordStop({ groupId, groupEpoch, topology }: Group): Promise<void> {
-    const { coordinator, clock } = this.#deps;
+    const { coordinator, placeholders, settings, clock } = this.#deps;
+    const silentSinceMs = clock.monotonicMs() - settings.group(groupId).sessionTimeoutMs;
     const repartitionTopics = topology ? [...namesOf(topology, 'repartition source')] : [];
     let reason = '';
     for (let attempt = 0; attempt < STOP_ATTEMPTS_MAX; attempt++) {
@@ -132,6 +139,7 @@ export class StateEvidence implements GroupWatcher {
       if (this.#isClosed || group?.groupEpoch !== groupEpoch || !dependsOnReset(group)) return;
       try {
         const offsets = await this.#readOffsets(groupId);
+        if (await placeholders().wasEvictedSince(groupId, silentSinceMs)) return;
         const areRead = await Promise.all(
           repartitionTopics.map((name) => this.#isRead(name, offsets.get(name))),
         );
