@@ -17,6 +17,8 @@ function watch({ coordinator }: GuardedGroup): () => Promise<boolean> {
     coordinator: () => ({ view: () => coordinator.entry, knownTopics: { recordStop } }),
     upstream: { withCoordinator: async () => ({ errorCode: 0, topics: [] }) },
     topics: { view: () => coordinator.context().topics, ensureCurrent: async () => true },
+    placeholders: () => ({ wasEvictedSince: async () => false }),
+    settings: { group: () => coordinator.context().settings },
     behaviour: coordinator.behaviour,
     clock: new ManualClock(),
     log: new RecordingLogger(),

@@ -122,9 +122,15 @@ export class ClassicCoordinator {
   }
 
   #fetch(groupId: string, topics: RequestOf<'OffsetFetch'>['topics'], requireStable: boolean) {
-    const committed = [...this.#peek(groupId).offsets.keys()].map((key) => ({
-      name: key.slice(0, key.lastIndexOf(' ')),
-      partitionIndexes: [Number(key.slice(key.lastIndexOf(' ') + 1))],
+    const partitionsByTopic = new Map<string, number[]>();
+    for (const key of this.#peek(groupId).offsets.keys()) {
+      const name = key.slice(0, key.lastIndexOf(' '));
+      const partition = Number(key.slice(name.length + 1));
+      partitionsByTopic.set(name, [...(partitionsByTopic.get(name) ?? []), partition]);
+    }
+    const committed = [...partitionsByTopic].map(([name, partitionIndexes]) => ({
+      name,
+      partitionIndexes,
     }));
     return (topics ?? committed).map(({ name, partitionIndexes }) => ({
       name,
