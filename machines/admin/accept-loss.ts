@@ -46,14 +46,18 @@ export type LossOutcome =
 
 type Role = 'input' | 'changelog' | 'repartition';
 
+/** By default, the brokers create a topic for the application's next write, with one partition. */
+const IF_CREATED_AGAIN =
+  "If a producer has created the topic again, with the brokers' default partition count and configs, first stop all instances and delete it.";
+
 const CONSEQUENCES: Readonly<Record<Role, { readonly lost: string; readonly planned: string }>> = {
   changelog: {
-    lost: 'The state that was in this changelog is lost. Its store starts empty, at the latest when its task moves, and no input is read again.',
+    lost: `The state that was in this changelog is lost. Its store starts empty, at the latest when its task moves, and no input is read again. ${IF_CREATED_AGAIN}`,
     planned:
       'Once, the group accepts that this changelog is deleted, or a new version in which its store starts empty, takes the state of another store, or loses old records. No input is read again.',
   },
   repartition: {
-    lost: 'The unread records that were in this repartition topic are never processed.',
+    lost: `The unread records that were in this repartition topic are never processed. ${IF_CREATED_AGAIN}`,
     planned:
       'Once, the group accepts that this repartition topic is deleted, or a new version that drops it. Its unread records are then never processed.',
   },
