@@ -8,10 +8,12 @@ import {
   EXACTLY_ONCE,
   type Options,
   PARTITIONS,
+  startDirectClient,
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { HeadgateProcess, mainFile } from '../../support/headgate-process.ts';
+import type { LoadClient } from '../../support/kafka/load-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import type { Site } from './site.ts';
 
@@ -50,7 +52,10 @@ export class RoundApplication extends DirectApplication {
   version: Options;
   readonly #site: Site;
   readonly #partitions: number;
-  readonly #instances = new Set<string>();
+  readonly #options: Options;
+  /** The JVM of each instance that has been started and not closed. */
+  readonly #instances = new Map<string, LoadClient>();
+  readonly #ownJvms: LoadClient[] = [];
 
   constructor(id: string, site: Site, { mode, guarantee }: Variant, version: Options = {}) {
     const config = {
@@ -59,10 +64,17 @@ export class RoundApplication extends DirectApplication {
         : { 'commit.interval.ms': 1_000 }),
       ...(mode === 'gateway' && withoutLibrary(site.coordinator.bootstrap)),
     };
-    super(id, site.cluster, site.coordinator, { config, in2: `${id}-in2`, out2: `${id}-out2` });
+    const options = { config, in2: `${id}-in2`, out2: `${id}-out2` };
+    super(id, site.cluster, site.coordinator, options);
+    this.#options = options;
     this.version = version;
     this.#site = site;
     this.#partitions = version.tasks ?? PARTITIONS;
+  }
+
+  /** The instances that have been started and not closed, including those that have failed. */
+  get instances(): readonly string[] {
+    return [...this.#instances.keys()];
   }
 
   /** Creates topics that keep their records, whatever the timestamps. */
@@ -84,17 +96,39 @@ export class RoundApplication extends DirectApplication {
   }
 
   override async start(name: string, overrides: Options = {}): Promise<void> {
-    this.#instances.add(name);
-    await super.start(name, { ...this.version, stateDir: this.#stateDirOf(name), ...overrides });
+    this.#instances.set(name, this.cluster.client);
+    await super.start(name, this.#optionsOf(name, overrides));
   }
 
+  /** Starts an instance in a JVM of its own, because a thread that is blocked cannot be closed. */
+  async startKillable(name: string): Promise<void> {
+    const client = startDirectClient(this.cluster.brokers);
+    this.#instances.set(name, client);
+    this.#ownJvms.push(client);
+    const cluster = { ...this.cluster, client };
+    const app = new DirectApplication(this.id, cluster, this.#site.coordinator, this.#options);
+    await app.start(name, this.#optionsOf(name));
+  }
+
+  /** Closes an instance, or kills its own JVM. */
   override async close(name: string): Promise<void> {
-    if (this.#instances.delete(name)) await super.close(name);
+    const jvm = this.#instances.get(name);
+    this.#instances.delete(name);
+    await (jvm === this.cluster.client ? super.close(name) : jvm?.kill());
+  }
+
+  override async stop(): Promise<void> {
+    await Promise.all([super.stop(), ...this.#ownJvms.map((jvm) => jvm.kill())]);
+  }
+
+  override events(event: string) {
+    const own = this.#ownJvms.flatMap(({ lines }) => lines.filter((line) => line.event === event));
+    return [...super.events(event), ...own];
   }
 
   /** Closes all instances, also those that have failed, and waits until the group is empty. */
   async stopAll(): Promise<void> {
-    await Promise.all([...this.#instances].map((name) => this.close(name)));
+    await Promise.all(this.instances.map((name) => this.close(name)));
     await this.group('no members', ({ state }) => state === 'Empty');
   }
 
@@ -108,14 +142,17 @@ export class RoundApplication extends DirectApplication {
     );
   }
 
-  /** Waits until a thread fails, and returns the line of the application's log that has the cause. */
+  /** Waits until a thread fails, and returns the cause once every instance has logged it. */
   async failure(): Promise<string> {
     const { error = '' } = await this.waitFor('a failure', async () => this.events('uncaught')[0]);
-    // The event lists the causes, each as "class: message".
-    const message = error.replace(/^(.* <- )?[\w.]+: /s, '');
-    return this.waitFor(`"${message}" in the log`, async () =>
-      this.cluster.client.log.find((each) => each.includes(message)),
-    );
+    // The event lists the causes, each as "class: message". A TopologyException adds a prefix.
+    const message = error.replace(/^(.* <- )?[\w.]+: (Invalid topology: )?/s, '');
+    for (const [name, { log }] of this.#instances) {
+      const isLogged = (line: string) =>
+        line.includes(`clientId=${this.id}-${name}-`) && line.includes(message);
+      await this.waitFor(`"${message}" in the log of ${name}`, async () => log.some(isLogged));
+    }
+    return message;
   }
 
   deleteLocalState(...names: readonly string[]): void {
@@ -183,6 +220,10 @@ export class RoundApplication extends DirectApplication {
       pause: () => sleep(500),
       details: () => this.problems().join('\n'),
     });
+  }
+
+  #optionsOf(name: string, overrides: Options = {}): Options {
+    return { ...this.version, stateDir: this.#stateDirOf(name), ...overrides };
   }
 
   #stateDirOf(name: string): string {

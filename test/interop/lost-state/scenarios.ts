@@ -1,0 +1,200 @@
+/**
+ * What a team does, up to the point at which an unprotected application has wrong results. The
+ * steps expect no refusal and follow no advice, so they apply to any coordinator. `expectations.ts`
+ * says what Headgate must do about them.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Options } from '../../support/direct/direct-application.ts';
+import { KEYS, type RoundApplication, recordCount } from './round-application.ts';
+
+type Steps = (app: RoundApplication) => Promise<void>;
+
+export type Scenario = {
+  readonly id: string;
+  readonly title: string;
+  /** The options of `StreamsApp.java` for the first version. */
+  readonly version: Options;
+  /** Runs the first version, and ends with the loss or the change of the version. */
+  readonly cause: Steps;
+  /** Carries on as if nothing had happened, and waits for no result. */
+  readonly carryOn: Steps;
+  /** The instance that is meant to run from then on, by default `a`. */
+  readonly survivor?: string;
+  /** Further steps, which need the survivor to run. */
+  readonly finish?: Steps;
+};
+
+const COUNT = { shape: 'dsl', base: 'count' };
+const REPARTITIONED_COUNT = { ...COUNT, edits: ['repartition'] };
+/** The keys that get a record between the deletion of a changelog and the drain. */
+export const EARLY_KEYS = KEYS.slice(0, 4);
+
+/** Waits until the results of three rounds are committed. */
+async function processThreeRounds(app: RoundApplication): Promise<void> {
+  await app.process([1, 2, 3]);
+  await app.values(app.output, 3 * KEYS.length);
+}
+
+async function restartWithFourthRound(app: RoundApplication): Promise<void> {
+  await app.start('a');
+  await app.write([4]);
+}
+
+/** Starts `b` on an empty disk, drains `a`, and closes it if the drain calls that safe. */
+async function drainToEmptyDisk(app: RoundApplication, timeout: string): Promise<void> {
+  await app.start('b');
+  await app.joinsOrFails('b');
+  const drain = ['drain', app.id, '--client-id', `${app.id}-a`, '--timeout', timeout];
+  if ((await app.command('groups', ...drain)).code === 0) await app.close('a');
+}
+
+export const SHIFTED_NAME: Scenario = {
+  id: 'shifted',
+  title: 'a filter is added before an unnamed count in a full stop',
+  version: { ...COUNT, named: false },
+  async cause(app) {
+    await app.start('a');
+    await processThreeRounds(app);
+    await app.stopAll();
+    app.version = { ...app.version, edits: ['filter'] };
+  },
+  carryOn: restartWithFourthRound,
+};
+
+export const SWAPPED_STORES: Scenario = {
+  id: 'swapped',
+  title: 'two unnamed counts change their order in a full stop',
+  version: { ...COUNT, named: false, edits: ['appended'] },
+  async cause(app) {
+    await app.start('a');
+    await processThreeRounds(app);
+    await app.process([1], { topic: app.secondInput });
+    await app.stopAll();
+    app.version = { ...app.version, edits: ['prepended'] };
+  },
+  async carryOn(app) {
+    await restartWithFourthRound(app);
+    await app.write([2], { topic: app.secondInput });
+  },
+};
+
+export const CHANGELOG_OF_STOPPED_GROUP: Scenario = {
+  id: 'stopped',
+  title: 'the changelog and the disk of a stopped application are deleted',
+  version: COUNT,
+  async cause(app) {
+    await app.start('a');
+    await processThreeRounds(app);
+    await app.stopAll();
+    await app.deleteTopics(`${app.id}-counts-changelog`);
+    app.deleteLocalState('a');
+  },
+  carryOn: restartWithFourthRound,
+};
+
+/** The thread that writes to the deleted changelog blocks in its next commit. */
+export const CHANGELOG_OF_RUNNING_GROUP: Scenario = {
+  id: 'running',
+  title: 'the changelog of a running application is deleted before a drain',
+  version: COUNT,
+  async cause(app) {
+    await app.startKillable('a');
+    await processThreeRounds(app);
+    await app.deleteTopics(`${app.id}-counts-changelog`);
+  },
+  async carryOn(app) {
+    await app.write([4], { keyCount: EARLY_KEYS.length });
+    await drainToEmptyDisk(app, '10s');
+    await app.write([5]);
+  },
+  survivor: 'b',
+};
+
+export const RECREATED_INPUT: Scenario = {
+  id: 'input',
+  title: 'the input of a running application is deleted and created again',
+  version: { shape: 'dsl', base: 'copy' },
+  async cause(app) {
+    await app.start('a');
+    await processThreeRounds(app);
+    await app.deleteTopics(app.input);
+    // After a longer pause, the application can end because its source topic is missing.
+    await sleep(500);
+    await app.createTopics([app.input]);
+  },
+  carryOn: (app) => app.write([4, 5, 6, 7, 8]),
+};
+
+/** Each row's value is its age in days, and so is that of each record that is joined with a row. */
+export const VERSIONED_TABLE: Scenario = {
+  id: 'versioned',
+  title: 'a table becomes versioned in a full stop',
+  version: { shape: 'join' },
+  async cause(app) {
+    await app.start('a');
+    await app.process([25], { topic: app.secondInput, ageDays: 25 });
+    await app.process([24], { ageDays: 24 });
+    await app.stopAll();
+    // A versioned store cannot open the files of a plain one.
+    app.deleteLocalState('a');
+    app.version = { ...app.version, historyDays: 30 };
+  },
+  carryOn: (app) => app.start('a'),
+  async finish(app) {
+    for (const ageDays of [20, 10, 0])
+      await app.process([ageDays], { topic: app.secondInput, ageDays });
+    await app.process([15], { ageDays: 15 });
+    await waitForCompaction(app);
+    await drainToEmptyDisk(app, '100s');
+    await app.process([14], { ageDays: 14 });
+  },
+};
+
+/** Waits until the broker has compacted a topic that has the table's rows, but got them later. */
+async function waitForCompaction(app: RoundApplication): Promise<void> {
+  const topic = `${app.id}-compacted`;
+  const config = { 'cleanup.policy': 'compact' };
+  await app.cluster.client.call('createTopics', { topics: { [topic]: 1 }, config });
+  for (const ageDays of [20, 10, 0]) await app.write([ageDays], { topic, ageDays });
+  const isCompacted = async () => recordCount(await app.values(topic)) < 3 * KEYS.length;
+  await app.waitFor('the compaction', isCompacted);
+}
+
+/** With one partition, one instance writes the repartition topic, and the other reads it. */
+export const UNREAD_REPARTITION: Scenario = {
+  id: 'unread',
+  title: 'a repartition topic with unread records is deleted in a full stop',
+  version: { ...REPARTITIONED_COUNT, tasks: 1 },
+  async cause(app) {
+    const topic = `${app.id}-spread-repartition`;
+    await Promise.all([app.start('a'), app.start('b')]);
+    await app.settled(2);
+    await app.process([1, 2]);
+    await app.values(app.output, 2 * KEYS.length);
+    await app.commitsEnd(topic);
+    const readByA = await app.cluster.client.call('processed', { name: `${app.id}-a` });
+    const [writer, reader] = readByA === 0 ? (['b', 'a'] as const) : (['a', 'b'] as const);
+    await app.update(reader, { paused: true });
+    await app.process([3]);
+    await app.close(writer);
+    await app.stopAll();
+    await app.deleteTopics(topic);
+  },
+  carryOn: restartWithFourthRound,
+};
+
+export const READ_REPARTITION: Scenario = {
+  id: 'emptied',
+  title: 'a repartition topic without unread records is deleted in a full stop',
+  version: REPARTITIONED_COUNT,
+  async cause(app) {
+    await app.start('a');
+    await processThreeRounds(app);
+    await app.stopAll();
+    // An operator is no faster, and a coordinator may look at the topic meanwhile.
+    await sleep(5_000);
+    await app.deleteTopics(`${app.id}-spread-repartition`);
+  },
+  carryOn: restartWithFourthRound,
+};
