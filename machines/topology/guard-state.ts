@@ -121,7 +121,9 @@ function admit(builder: DecisionBuilder, accepted: readonly KnownTopic[]): void 
       .map((each) => ({ ...each, acceptedUntilMs: 0 })),
     offsetsAtStop !== null || isReset ? { offsetsAtStop: null, isReset: false } : {},
   );
-  if (builder.group.members.size === 0) builder.updateTransient({ formerReaders: undefined });
+  // The refresh stores the ids of the repartition topics that were forgotten at the stop.
+  if (builder.group.members.size === 0)
+    builder.updateTransient({ formerReaders: undefined, refreshDue: true });
 }
 
 function refuseLost(

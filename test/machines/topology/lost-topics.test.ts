@@ -224,6 +224,13 @@ describe('A lost topic', () => {
       expect(errors[1]).to.contain(`may have had unread records (${REPARTITION})`);
     });
 
+    it('guards a repartition topic again once the group runs, although it was read at the stop', () => {
+      const group = stopped([REPARTITION]);
+      group.run(APP, 'B');
+      group.delete(REPARTITION);
+      expect(statusesOf(group.heartbeat('B'))).to.deep.equal(STOPPED);
+    });
+
     it('is forgotten once the topology has dropped it', () => {
       const group = stopped();
       group.delete(CHANGELOG);
