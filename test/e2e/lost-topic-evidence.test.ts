@@ -199,10 +199,10 @@ describe('the refusal of a version whose generated names have shifted', () => {
     const security = new FakeSecurity(deployment.cluster);
     deployment.cluster.setTopic(changelog(1), 2);
     const { address } = await deployment.start({ 'admin.port': 'off' });
-    const heartbeat = async (user: string, index: number, memberEpoch = 0) => {
+    const heartbeat = async (user: string, index: number, memberEpoch = 0, input = INPUT) => {
       const client = await plainLogin(await WireClient.connect(address.port), user);
-      const stateChangelogTopics = [{ name: changelog(index) }];
-      const join = joinRequest('g', user, { sourceTopics: [INPUT], stateChangelogTopics });
+      const stateChangelogTopics = index === 0 ? [] : [{ name: changelog(index) }];
+      const join = joinRequest('g', user, { sourceTopics: [input], stateChangelogTopics });
       const response = await client.call('StreamsGroupHeartbeat', 0, join);
       if (memberEpoch < 0)
         await client.call('StreamsGroupHeartbeat', 0, {
@@ -216,8 +216,11 @@ describe('the refusal of a version whose generated names have shifted', () => {
     expect(await heartbeat('owner', 1, -1)).to.equal(null);
     security.denied = new RegExp(`^alice DESCRIBE TOPIC ${changelog(1)}$`);
     expect(await heartbeat('owner', 2)).to.include(changelog(1));
-    expect(await heartbeat('alice', 2)).to.equal(
-      "Cannot join the group. The details require the DESCRIBE permission on all of the group's topics",
-    );
+    const hidden =
+      "Cannot join the group. The details require the DESCRIBE permission on all of the group's topics";
+    expect(await heartbeat('alice', 2)).to.equal(hidden);
+    // The stored topology then lacks that changelog, but has never been ready.
+    expect(await heartbeat('owner', 0, -1, 'misspelt')).to.equal(null);
+    expect(await heartbeat('alice', 2)).to.equal(hidden);
   });
 });
