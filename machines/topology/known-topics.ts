@@ -72,7 +72,12 @@ export function updateKnownTopics(
 export function rememberTopics(builder: DecisionBuilder, topology: Topology): void {
   const { knownTopics } = builder.group;
   const before = new Map(knownTopics.topics.map((topic) => [topic.name, topic]));
-  const topics = namesToRemember(topology).map((name) => ({
+  // An acceptance must last until its change, also for a topic beyond the limit.
+  const names = requiredTopics(topology).filter(
+    (name, index) =>
+      index < KNOWN_TOPICS_MAX || isAccepted(before.get(name), builder.context.nowMs),
+  );
+  const topics = names.map((name) => ({
     name,
     topicId: builder.context.topics.topic(name)?.topicId ?? UNKNOWN_TOPIC_ID,
     isLost: false,
@@ -89,16 +94,16 @@ export function rememberTopics(builder: DecisionBuilder, topology: Topology): vo
  * one has never become ready, as when it names an input that does not exist.
  */
 export function lastReadyTopology(group: Group): Topology | undefined {
-  const { topology, previousTopology, knownTopics } = group;
+  const { topology, previousTopology, otherTopologies, knownTopics } = group;
   if (topology === undefined || previousTopology === undefined) return topology;
+  // A group that has just returned to an earlier topology still knows the topics of the withdrawn one.
+  const { epoch } = previousTopology;
+  if (epoch > topology.epoch && otherTopologies.some((other) => other.epoch === epoch))
+    return topology;
   const known = new Set(knownTopics.topics.map(({ name }) => name));
   const isRemembered = (candidate: Topology): boolean => {
-    const names = namesToRemember(candidate);
+    const names = requiredTopics(candidate).slice(0, KNOWN_TOPICS_MAX);
     return names.length === known.size && names.every((name) => known.has(name));
   };
   return isRemembered(previousTopology) && !isRemembered(topology) ? previousTopology : topology;
-}
-
-function namesToRemember(topology: Topology): readonly string[] {
-  return requiredTopics(topology).slice(0, KNOWN_TOPICS_MAX);
 }

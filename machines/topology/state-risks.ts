@@ -17,6 +17,14 @@ import {
   withoutIndex,
 } from './conflicts.ts';
 
+/**
+ * Bounds the comparison of inputs, whose cost can grow with the square of a topology's size. The
+ * stores that remain after so many topics and subtopologies have been visited raise no objection.
+ */
+const STEPS_MAX = 200_000;
+
+type Budget = { stepsLeft: number };
+
 export type StateRisk = {
   /** The topics of the old topology whose records are at risk. */
   readonly topics: readonly string[];
@@ -107,11 +115,13 @@ function inputComparison(
   old: Topology,
   next: Topology,
 ): (from: Subtopology, to: Subtopology) => boolean {
-  const [oldSources, newSources] = [sourceFinder(old), sourceFinder(next)];
+  const budget: Budget = { stepsLeft: STEPS_MAX };
+  const [oldSources, newSources] = [sourceFinder(old, budget), sourceFinder(next, budget)];
   const allBefore = namesOf(old, 'input', 'input pattern');
   const allAfter = namesOf(next, 'input', 'input pattern');
   const patterns = new Set([...namesOf(old, 'input pattern'), ...namesOf(next, 'input pattern')]);
   const overlap = (before: readonly string[], after: readonly string[]): boolean => {
+    budget.stepsLeft -= before.length + after.length;
     const names = new Set(before);
     if (after.some((name) => names.has(name))) return true;
     // A changed pattern may still match the same topics, unless another subtopology has taken over.
@@ -120,7 +130,8 @@ function inputComparison(
     return !hasMoved && [...before, ...after].some((name) => patterns.has(name));
   };
   return (from, to) =>
-    overlap(inputsOf(from), inputsOf(to)) && overlap(oldSources(from), newSources(to));
+    budget.stepsLeft <= 0 ||
+    (overlap(inputsOf(from), inputsOf(to)) && overlap(oldSources(from), newSources(to)));
 }
 
 function inputsOf(subtopology: Subtopology): readonly string[] {
@@ -129,26 +140,29 @@ function inputsOf(subtopology: Subtopology): readonly string[] {
 }
 
 /** Returns a function that lists the source topics and patterns whose records reach a subtopology. */
-function sourceFinder({ subtopologies }: Topology): (start: Subtopology) => readonly string[] {
-  const writers = new Map<string, Subtopology[]>();
+function sourceFinder(
+  { subtopologies }: Topology,
+  budget: Budget,
+): (start: Subtopology) => readonly string[] {
+  const writers = new Map<string, Set<Subtopology>>();
   for (const subtopology of subtopologies) {
     for (const name of subtopology.repartitionSinkTopics)
-      writers.set(name, [...(writers.get(name) ?? []), subtopology]);
+      writers.set(name, (writers.get(name) ?? new Set<Subtopology>()).add(subtopology));
   }
-  const cache = new Map<Subtopology, readonly string[]>();
   return (start) => {
-    const cached = cache.get(start);
-    if (cached !== undefined) return cached;
     const reached = new Set([start]);
+    const followed = new Set<string>();
     for (const { repartitionSourceTopics } of reached) {
-      for (const { name } of repartitionSourceTopics)
-        for (const writer of writers.get(name) ?? []) reached.add(writer);
+      budget.stepsLeft -= repartitionSourceTopics.length;
+      for (const { name } of repartitionSourceTopics) {
+        if (followed.has(name)) continue;
+        followed.add(name);
+        for (const writer of writers.get(name) ?? []) {
+          budget.stepsLeft--;
+          reached.add(writer);
+        }
+      }
     }
-    const sources = [...reached].flatMap((each) => [
-      ...each.sourceTopics,
-      ...each.sourceTopicRegex,
-    ]);
-    cache.set(start, sources);
-    return sources;
+    return [...reached].flatMap((each) => [...each.sourceTopics, ...each.sourceTopicRegex]);
   };
 }

@@ -1,5 +1,8 @@
 import { expect } from 'chai';
+import { KNOWN_TOPICS_MAX } from '../../../machines/model/known-topics.ts';
 import type { Subtopology, Topology } from '../../../machines/model/topology.ts';
+import { findStateRisks } from '../../../machines/topology/state-risks.ts';
+import { SUBTOPOLOGIES_MAX } from '../../../machines/topology/topology-size.ts';
 import { GuardedGroup } from '../../support/machines/guarded-group.ts';
 import { subtopology, topicInfo, topology } from '../../support/machines/topology-samples.ts';
 
@@ -121,6 +124,50 @@ describe('A new topology in an empty group', () => {
     expect(group.start('B', app(reads('misspelt')))).to.equal(null);
     group.stop();
     expect(topicsIn(group.start('C', app(reads('a', S2))))).to.deep.equal([S1]);
+  });
+
+  it('can be rolled back if it has replaced a canary before any old member was heard', () => {
+    const old = app(reads('a', S1));
+    const adding = (topic: string) => ({
+      ...app(reads('a', S1), writes('b', topic), reads(topic)),
+      epoch: 1,
+    });
+    const group = new GuardedGroup();
+    group.run(old, 'A');
+    group.run(adding('g-x-repartition'), 'B');
+    group.leave('B');
+    group.run(adding('g-y-repartition'), 'C');
+    group.stop();
+    expect(group.start('D', old)).to.equal(null);
+  });
+
+  it('keeps the acceptance of a running group for a topic beyond the stored ones', () => {
+    const sourceTopics = Array.from({ length: KNOWN_TOPICS_MAX }, (_, index) => `a${index}`);
+    const group = new GuardedGroup();
+    group.run(app({ ...reads('a', S1), sourceTopics }), 'A');
+    const next = { ...app({ ...reads('a', S1, S5), sourceTopics }), epoch: 1 };
+    expect(topicsIn(group.start('B', next))).to.deep.equal([S1]);
+    group.acceptLoss([S1]);
+    group.heartbeat('A');
+    expect(group.start('B', next)).to.equal(null);
+  });
+
+  it('is compared in a bounded number of steps, however many paths lead to its stores', () => {
+    let steps = 0;
+    const counted = (part: Partial<Subtopology>, index: number): Subtopology =>
+      new Proxy(subtopology(String(index), part), {
+        get(target, key: keyof Subtopology) {
+          steps++;
+          return target[key];
+        },
+      });
+    const parts = Array.from({ length: SUBTOPOLOGIES_MAX }, (_, index) => ({
+      ...reads(index === 0 ? 'a' : `${index}-repartition`, unnamed(0).replace('g', `g${index}`)),
+      repartitionSinkTopics: [`${index + 1}-repartition`],
+    }));
+    const chain = () => topology(...parts.map(counted));
+    expect(findStateRisks('g', chain(), chain()).flatMap(({ topics }) => topics)).to.deep.equal([]);
+    expect(steps).to.be.below(SUBTOPOLOGIES_MAX ** 2 / 2);
   });
 
   it('uses up an acceptance', () => {
