@@ -78,6 +78,14 @@ export class TopicMetadataCache {
     return this.#unconfirmed.has(name);
   }
 
+  /** Whether a report differs from the cache in the topic's existence or in a known id. */
+  isContradictedBy({ name, metadata }: TopicSnapshot): boolean {
+    if (metadata === 'forbidden' || metadata === 'unavailable') return false;
+    const cachedId = this.#topics.get(name)?.topicId;
+    if (metadata === 'missing') return cachedId !== undefined;
+    return cachedId === undefined || (cachedId !== UNKNOWN_TOPIC_ID && isGone(cachedId, metadata));
+  }
+
   /** Treats a later report without this id as a loss, which must be confirmed. */
   expect(name: string, topicId: string): void {
     this.#expectedIds.set(name, new Set(this.#expectedIds.get(name)).add(topicId));

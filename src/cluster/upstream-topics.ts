@@ -149,6 +149,14 @@ export class UpstreamTopics implements TopicsPort {
     await this.ensureCurrent(doubted.map(({ name }) => name));
   }
 
+  /** Asks two brokers whether one contradicts the cache on a topic's existence or id. Rejects on failure. */
+  async isDisputed(names: readonly string[]): Promise<boolean> {
+    if (names.length === 0) return false;
+    const first = await this.deps.fetchTopics(names);
+    const second = await this.deps.fetchTopics(names, first[0]?.source);
+    return [...first, ...second].some((snapshot) => this.cache.isContradictedBy(snapshot));
+  }
+
   /** Names the missing permission if the latest fetch of any of these topics was denied. */
   authorizationFailure(names: readonly string[]): string | undefined {
     const forbidden = names.filter((name) => this.cache.isForbidden(name));

@@ -20,7 +20,8 @@ import type { Topology } from '../../machines/model/topology.ts';
 import type { Demand } from '../../machines/topology/changelog-demands.ts';
 import { namesOf } from '../../machines/topology/conflicts.ts';
 import { findObjections } from '../../machines/topology/guard-state.ts';
-import { dependsOnReset } from '../../machines/topology/resets.ts';
+import { knownTopicsOf } from '../../machines/topology/known-topics.ts';
+import { dependsOnReset, findReset } from '../../machines/topology/resets.ts';
 import { fetchTopicConfigs } from '../client/fetch-topic-configs.ts';
 import type { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { OffsetSource } from '../lag/ports.ts';
@@ -36,7 +37,7 @@ import type { Placeholders } from './placeholder/placeholders.ts';
 export type StateEvidenceDependencies = {
   readonly coordinator: () => GroupCoordinator;
   readonly upstream: Pick<UpstreamClient, 'withCoordinator' | 'requestAny'>;
-  readonly topics: Pick<UpstreamTopics, 'view' | 'ensureCurrent'>;
+  readonly topics: Pick<UpstreamTopics, 'view' | 'ensureCurrent' | 'isDisputed'>;
   readonly offsetSource: Pick<OffsetSource, 'logOffsets' | 'findRecord'>;
   readonly placeholders: () => Pick<Placeholders, 'wasEvictedSince'>;
   readonly settings: Pick<SettingsPort, 'group'>;
@@ -106,7 +107,10 @@ export class StateEvidence implements GroupWatcher {
   }
 
   /**
-   * Returns the evidence for a join, which for most joins is none and takes no request.
+   * Returns the evidence for a join, which for most joins is none.
+   *
+   * A group that may have been reset waits while the brokers disagree about its topics. It could
+   * otherwise store the id of a topic that the reset has deleted, and then stop for that loss.
    *
    * @throws UpstreamError if the join must be repeated.
    */
@@ -117,12 +121,21 @@ export class StateEvidence implements GroupWatcher {
     const context = { behaviour, topics: topics.view(), nowMs: clock.nowMs() };
     const { needsOffsets, demands } = findObjections(group, topology, memberId, context);
     const changelogConfigs = demands.length > 0 ? await this.#readConfigs(demands) : undefined;
-    if (!needsOffsets) return { changelogConfigs };
+    const known = group.members.size === 0 ? knownTopicsOf(group, topology) : [];
+    const isDisputed = await topics.isDisputed(known.map(({ name }) => name));
+    if (!needsOffsets && !isDisputed) return { changelogConfigs };
     await this.#stopsInProgress.get(groupId);
-    const stored = coordinator().view(groupId)?.group.knownTopics.offsetsAtStop ?? [];
-    const offsets = await this.#readOffsets(groupId);
-    await this.#refreshTopics([...offsets.keys(), ...stored.map(({ name }) => name)]);
-    return { changelogConfigs, offsets: this.#digests(offsets) };
+    const stopped = coordinator().view(groupId)?.group ?? group;
+    const { offsetsAtStop, isReset } = stopped.knownTopics;
+    const committed = await this.#readOffsets(groupId);
+    await this.#refreshTopics([
+      ...committed.keys(),
+      ...(offsetsAtStop ?? []).map(({ name }) => name),
+    ]);
+    const offsets = this.#digests(committed);
+    if (isDisputed && (isReset || findReset(stopped, offsets, topics.view()) !== undefined))
+      throw new UpstreamError('rejected', "Waiting for the brokers to agree on the group's topics");
+    return { changelogConfigs, offsets };
   }
 
   /**

@@ -143,6 +143,29 @@ describe('a healthy group', () => {
     expect(member.memberEpoch).to.equal(memberEpoch);
   }).timeout(40_000);
 
+  for (const place of ['on the brokers', 'through Headgate']) {
+    it(`waits after a reset ${place} while one broker still reports the deleted changelog`, async () => {
+      await open();
+      await group.runAndClose();
+      const partitions = PARTITIONS.map((partitionIndex) => ({ partitionIndex }));
+      const deleted = { name: CHANGELOG, topicId: idOf(CHANGELOG), partitions };
+      group.reportTopics((topic, nodeId) =>
+        nodeId === 1 && topic.name === CHANGELOG ? deleted : topic,
+      );
+      if (place === 'on the brokers') group.commitOnBrokers(0n);
+      else await group.instance.coordinator.knownTopics.recordReset(group.groupId);
+      group.deleteTopics(CHANGELOG);
+      const member = group.member();
+      expect(await member.join()).to.include({
+        errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+        errorMessage: "Waiting for the brokers to agree on the group's topics",
+      });
+      group.cluster.restoreHandlers();
+      await runs(member);
+      expectPresentIds();
+    });
+  }
+
   describe('whose topics Headgate may no longer describe', () => {
     const revoke = () =>
       group.reportTopics(({ name }) => ({
