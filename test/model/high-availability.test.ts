@@ -5,8 +5,11 @@ import {
   DURABLE_STEPS,
   INSTANCE_FAULTS,
   MEMBER_FAULTS,
+  METADATA_FAULTS,
   PEER_FAULTS,
+  TOPIC_FAULTS,
 } from '../support/ha-simulation/faults.ts';
+import { TOPIC_ROLES } from '../support/ha-simulation/parameters.ts';
 import { describeFailure, randomRun, type Scenario } from '../support/ha-simulation/random-run.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
 import { describeExcuses, ExcuseBudget } from './excuse-budget.ts';
@@ -68,6 +71,21 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
       ]),
     ],
   },
+  {
+    scenario: 'topics',
+    seedCount: 60,
+    steps: [
+      ...Object.keys({ ...TOPIC_FAULTS, ...METADATA_FAULTS }),
+      ...TOPIC_ROLES.flatMap((role) => [`stop for a lost ${role}`, `refusal for a lost ${role}`]),
+      ...['through Headgate', 'on the brokers', 'accept'].map((route) => `way out: ${route}`),
+      'planned loss',
+      'topic omitted',
+      'deleted topic reported',
+      'changelog created again',
+      'repartition created again',
+      'direct OffsetCommit accepted',
+    ],
+  },
 ];
 
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
@@ -87,6 +105,14 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     revocationTimeout: 2,
     sessionTimeout: 54,
     silentDirectGroup: 14,
+  },
+  topics: {
+    disconnectTimeout: 1,
+    removedMemberRuns: 4,
+    revocationTimeout: 1,
+    sessionTimeout: 10,
+    silentDirectGroup: 26,
+    unknownStop: 5,
   },
 };
 
@@ -111,10 +137,16 @@ describe('several instances under random faults', () => {
   for (const [id, scenario, fault, seed] of [
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 11],
     ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 18],
+    ['forgottenReader', 'topics', undefined, 372],
     ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 140],
-  ] as const satisfies readonly (readonly [ExceptionId, Scenario, readonly string[], number])[]) {
-    it(`count ${id} after ${fault.join(' and ')}`, async () => {
-      const { violations, excuses } = await randomRun({ scenario, fault }, seed);
+  ] as const satisfies readonly (readonly [
+    ExceptionId,
+    Scenario,
+    readonly string[] | undefined,
+    number,
+  ])[]) {
+    it(`count ${id} after ${fault?.join(' and ') ?? 'random faults'}`, async () => {
+      const { violations, excuses } = await randomRun({ scenario, ...(fault && { fault }) }, seed);
       expect([...violations]).to.deep.equal([]);
       expect(excuses).to.have.property(id);
     });

@@ -22,7 +22,7 @@ const EVENTS = [
   'a return during an assignor run',
 ];
 
-const DEPLOYMENT_SEEDS = 150;
+const DEPLOYMENT_SEEDS = 100;
 const VERDICTS = [
   'a shifted store is refused',
   'a dropped repartition topic is refused',

@@ -245,7 +245,7 @@ export class Harness {
         ...options.coordinator,
       },
       settings: { group: () => this.settings },
-      topics: this.topics,
+      topics: options.overrides?.topics ?? this.topics,
       metrics: noMetrics,
       clock: this.clock,
     };

@@ -35,6 +35,7 @@ export class Application {
   }
 
   addThread(): void {
+    if (this.#world.topics?.operatorOf(this.groupId)?.isDown) return;
     this.#world.addThread(this.groupId, this.protocol, this.#options);
   }
 

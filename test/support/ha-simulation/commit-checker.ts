@@ -17,6 +17,7 @@ export class CommitChecker {
   readonly #applied = new Set<bigint>();
 
   readonly #direct = new Set<bigint>();
+  readonly #rewoundGroups = new Set<string>();
   readonly #grants: Grant[] = [];
   readonly #time: SimulatedTime;
 
@@ -71,9 +72,16 @@ export class CommitChecker {
     this.#sent.set(offset, { sequence: this.#sent.size, isFrozen });
   }
 
+  /** Notes that the group's offsets may be deleted, or set to a value below those of all tenures. */
+  rewinding(groupId: string): void {
+    this.#rewoundGroups.add(groupId);
+  }
+
   /** A commit must follow the offset that its tenure read, or another commit of that tenure. */
   applied(groupId: string, task: string, previous: bigint, offset: bigint): void {
     this.#applied.add(offset);
+    const isRewind = offset < OFFSETS_PER_TENURE || previous < OFFSETS_PER_TENURE;
+    if (this.#rewoundGroups.has(groupId) && (isRewind || offset === previous)) return;
     const detail = `offset ${offset} replaced ${previous} in task ${groupId}/${task}`;
     const tenure = offset / OFFSETS_PER_TENURE;
     if (previous / OFFSETS_PER_TENURE === tenure) {

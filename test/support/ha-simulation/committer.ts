@@ -1,6 +1,6 @@
 import type { RequestInput } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { TOPIC, TRANSACTION_TIMEOUT_MS } from './parameters.ts';
+import { TRANSACTION_TIMEOUT_MS } from './parameters.ts';
 import { SimulatedClient } from './simulated-client.ts';
 import type { StreamThread, Task } from './stream-thread.ts';
 import type { World } from './world.ts';
@@ -67,7 +67,11 @@ export class Committer {
     const { groupId, memberId, memberEpoch, protocol } = this.#thread;
     const member = protocol === 'streams' ? { memberId, memberEpoch } : {};
     const groups = [
-      { groupId, ...member, topics: [{ name: TOPIC, partitionIndexes: [partition] }] },
+      {
+        groupId,
+        ...member,
+        topics: [{ name: this.#world.inputOf(groupId), partitionIndexes: [partition] }],
+      },
     ];
     const request = { groups, requireStable: true };
     const { borrower } = this.#thread;
@@ -127,7 +131,9 @@ export class Committer {
       memberId,
       groupInstanceId,
       generationIdOrMemberEpoch: memberEpoch,
-      topics: [{ name: TOPIC, partitions: [{ partitionIndex, committedOffset }] }],
+      topics: [
+        { name: this.#world.inputOf(groupId), partitions: [{ partitionIndex, committedOffset }] },
+      ],
     };
   }
 }

@@ -1,11 +1,13 @@
 import type { ApiName } from '../../../src/wire/apis.ts';
 import type { Borrower } from './borrower.ts';
 import { type Interceptor, LOST, type Message } from './kafka-link.ts';
+import type { Operator } from './operator.ts';
 import {
   GROUP_IDS,
   INSTANCE_GROUP,
   INSTANCE_SESSION_MS,
   REQUEST_TIMEOUT_MS,
+  TOPIC_ROLES,
   TRANSACTION_TIMEOUT_MS,
 } from './parameters.ts';
 import type { PeerInterceptor } from './peer-network.ts';
@@ -222,6 +224,43 @@ export const DIRECT_FAULTS: Faults = {
     if (borrower !== undefined) delayDirectCommits(world, borrower, durationMs / 2);
   },
 };
+
+/** Faults and procedures that concern the topics of one group. */
+export const TOPIC_FAULTS: Faults = {
+  ...Object.fromEntries(
+    TOPIC_ROLES.flatMap((role) => [
+      [`lost ${role}`, byOperator((operator) => operator.lose(role))],
+      [
+        `lost ${role} in a full stop`,
+        byOperator((operator) => operator.lose(role, { isStopped: true })),
+      ],
+    ]),
+  ),
+  'full stop': byOperator((operator) => operator.restart()),
+  'reset through Headgate': byOperator((operator) => operator.reset('through Headgate')),
+  'reset on the brokers': byOperator((operator) => operator.reset('on the brokers')),
+  'accepted loss': byOperator((operator, { random }) =>
+    operator.planLoss(random.below(2) === 0 ? 'changelog' : 'repartition'),
+  ),
+};
+
+/** Faults of the metadata that one broker reports. */
+export const METADATA_FAULTS: Faults = {
+  'lagging broker': (world, _instance, durationMs) => world.topics?.freezeBroker(durationMs, false),
+  'blank broker': (world, _instance, durationMs) => world.topics?.freezeBroker(durationMs, true),
+  /** The next owner of a group has no earlier report to compare with. */
+  'blank broker and failover'(world, instance) {
+    world.topics?.freezeBroker(LONG_FAULT_MS, true);
+    (world.pick(world.threads)?.owner ?? instance).stop();
+  },
+};
+
+function byOperator(act: (operator: Operator, world: World) => void): Fault {
+  return (world) => {
+    const operator = world.pick(world.topics?.operators ?? []);
+    if (operator !== undefined) act(operator, world);
+  };
+}
 
 function delayDirectCommits(world: World, borrower: Borrower, delayMs: number): void {
   intercept(world, borrower, 1_500, ({ api, direction }) =>

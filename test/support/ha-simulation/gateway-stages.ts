@@ -11,7 +11,7 @@ import { createStandalone } from '../../../src/server/standalone.ts';
 import type { UpstreamClient } from '../../../src/upstream/client.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
 
-/** The topic metadata is always cached and current. */
+/** Unless a run loses topics, their metadata is always cached and current. */
 const TOPICS: Partial<UpstreamTopics> = {
   ensureCached: async () => true,
   ensureCurrent: async () => true,
@@ -28,11 +28,12 @@ const notSimulated: Handler = ({ apiKey }) => {
 /** Builds the real stages of a gateway, with the dependencies of the group and offset APIs only. */
 export function gatewayStages(instance: SimulatedInstance): Stages {
   const { harness, forwarder, placeholders, migrations, locks, directMode, log } = instance;
+  const { upstreamTopics } = instance;
   const config = { behaviour: harness.routerOptions.behaviour, streamsEnabled: true };
   const localDeps: Partial<HandlerDependencies> = {
     ...config,
     coordinator: harness.router,
-    topics: harness.topics,
+    topics: harness.routerOptions.topics,
     patterns: harness.patterns,
     identity: { clusterId: 'simulated', nodeId: 1 },
     authorizer: allowAll,
@@ -42,7 +43,7 @@ export function gatewayStages(instance: SimulatedInstance): Stages {
   const upstream: Partial<UpstreamClient> = instance.link;
   const deps = {
     coordinator: () => harness.router,
-    topics: TOPICS as UpstreamTopics,
+    topics: upstreamTopics?.metadata ?? (TOPICS as UpstreamTopics),
     upstream: upstream as UpstreamClient,
     listeners: {} as BrokerListeners,
     apiVersions: { handler: () => notSimulated, updateFeaturesHandler: () => notSimulated },
@@ -57,7 +58,7 @@ export function gatewayStages(instance: SimulatedInstance): Stages {
   };
   const heartbeatGuard = new HeartbeatGuard({
     ...deps,
-    stateEvidence: { forJoin: async () => ({}) },
+    stateEvidence: upstreamTopics?.evidence ?? { forJoin: async () => ({}) },
     ownership: instance.groups,
     config,
   });

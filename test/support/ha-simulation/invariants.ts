@@ -15,6 +15,8 @@ export type Violation =
   | 'stale commit'
   | 'lost commit'
   | 'commit after a grant'
+  | 'needless stop'
+  | 'ignored loss'
   | 'fatal error'
   | 'no recovery';
 

@@ -1,8 +1,11 @@
+import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
+import type { TopicMetadataCache } from '../../../src/cluster/topic-metadata-cache.ts';
 import { readGroupId } from '../../../src/gateway/proxy/request-prefix.ts';
 import type { Lease } from '../../../src/ha/ownership/lease.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import type { Violation } from './invariants.ts';
+import { topicName } from './parameters.ts';
 import type { Plan } from './random-run.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
 
@@ -22,6 +25,100 @@ function ignoreRecalls({ directMode: { loans } }: SimulatedInstance, ignored: Re
   const recall = loans.recall.bind(loans);
   loans.recall = (groupId, reason) => (ignored.test(reason) ? undefined : recall(groupId, reason));
 }
+
+/** Changes the reports that an instance's cache of topic metadata receives, or what it makes of them. */
+function changeCache(
+  { upstreamTopics }: SimulatedInstance,
+  change: (original: Pick<TopicMetadataCache, 'apply' | 'view'>) => Partial<TopicMetadataCache>,
+): void {
+  const cache: TopicMetadataCache = Reflect.get(upstreamTopics?.metadata ?? {}, 'cache');
+  Object.assign(cache, change({ apply: cache.apply.bind(cache), view: cache.view.bind(cache) }));
+}
+
+const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
+  {
+    protection: 'the stored ids of topics',
+    violation: 'ignored loss',
+    mutate: (instance) =>
+      changeCache(instance, ({ view }) => ({ view: () => ({ topic: view().topic }) })),
+  },
+  {
+    protection: 'the confirmation of a loss',
+    violation: 'needless stop',
+    mutate: (instance) =>
+      changeCache(instance, ({ apply }) => ({
+        apply: (snapshot, nowMs) =>
+          apply(snapshot, nowMs - HOUR_MS) || apply(snapshot, nowMs, snapshot.source),
+      })),
+  },
+  {
+    protection: 'the confirmation of a loss with an empty cache',
+    violation: 'needless stop',
+    mutate: (instance) =>
+      changeCache(instance, ({ view }) => ({ view: () => ({ ...view(), isGone: () => true }) })),
+  },
+  {
+    protection: 'the comparison of the ids of inputs',
+    violation: 'ignored loss',
+    mutate: (instance) =>
+      changeCache(instance, ({ apply }) => ({
+        apply({ name, metadata, source }, ...rest) {
+          const hidesId = name.endsWith('input') && typeof metadata !== 'string';
+          const reported = hidesId ? { ...metadata, topicId: UNKNOWN_TOPIC_ID } : metadata;
+          return apply({ name, metadata: reported, source }, ...rest);
+        },
+      })),
+  },
+  {
+    protection: 'the offsets with which a group stopped',
+    violation: 'ignored loss',
+    mutate({ harness: { router } }) {
+      router.knownTopics.recordStop = async () => 'NONE';
+    },
+  },
+  {
+    protection: 'the search for unread records in a repartition topic',
+    violation: 'ignored loss',
+    mutate({ harness: { router } }) {
+      const recordStop = router.knownTopics.recordStop.bind(router.knownTopics);
+      router.knownTopics.recordStop = (groupId, stop) =>
+        recordStop(groupId, { ...stop, readTopics: [topicName(groupId, 'repartition')] });
+    },
+  },
+  {
+    protection: 'the record of a reset through Headgate',
+    violation: 'needless stop',
+    mutate({ harness: { router } }) {
+      router.knownTopics.recordReset = async () => 'NONE';
+    },
+  },
+  {
+    protection: 'the present offsets of a group that was reset on the brokers',
+    violation: 'needless stop',
+    mutate({ harness: { router }, upstreamTopics }) {
+      Object.assign(upstreamTopics?.evidence ?? {}, {
+        forJoin: async (groupId: string) => ({
+          offsets: router.view(groupId)?.group.knownTopics.offsetsAtStop ?? [],
+        }),
+      });
+    },
+  },
+  {
+    protection: 'a placeholder that stays until those offsets are stored',
+    violation: 'needless stop',
+    mutate({ upstreamTopics }) {
+      Object.assign(upstreamTopics?.evidence ?? {}, { pendingStop: () => undefined });
+    },
+  },
+  {
+    protection: 'the acceptance of a loss',
+    violation: 'needless stop',
+    mutate({ harness: { router } }) {
+      const acceptLoss = router.knownTopics.acceptLoss.bind(router.knownTopics);
+      router.knownTopics.acceptLoss = (request) => acceptLoss({ ...request, execute: false });
+    },
+  },
+];
 
 export const MUTANTS: readonly Mutant[] = [
   {
@@ -292,4 +389,7 @@ export const MUTANTS: readonly Mutant[] = [
       };
     },
   },
+  ...TOPIC_MUTANTS.map(
+    (mutant): Mutant => ({ ...mutant, scenario: 'topics', hasControlRun: true }),
+  ),
 ];

@@ -18,6 +18,16 @@ export const TOPIC = 'in';
 export const CHANGELOG_TOPIC = 'changelog';
 export const TASK_COUNT = 2;
 
+/** In a run that loses topics, each group has one of each instead. */
+export const TOPIC_ROLES = ['input', 'changelog', 'repartition'] as const;
+export type TopicRole = (typeof TOPIC_ROLES)[number];
+/** This is also the time after which another broker can confirm a loss. */
+export const METADATA_POLL_MS = 500;
+
+export function topicName(groupId: string, role: TopicRole): string {
+  return `${groupId}-${role}`;
+}
+
 /** The versions that clients and brokers use. Later versions identify topics by id. */
 export const VERSIONS = {
   StreamsGroupHeartbeat: 1,

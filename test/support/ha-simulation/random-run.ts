@@ -8,11 +8,14 @@ import {
   INSTANCE_FAULTS,
   LONG_FAULT_MS,
   MEMBER_FAULTS,
+  METADATA_FAULTS,
   PEER_FAULTS,
+  TOPIC_FAULTS,
 } from './faults.ts';
 import type { Violation } from './invariants.ts';
 import { GROUP_IDS, REQUEST_TIMEOUT_MS, SHARD_COUNT } from './parameters.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
+import { SimulatedTopics } from './simulated-topics.ts';
 import { StreamsMember } from './streams-member.ts';
 import { type Mutation, World } from './world.ts';
 
@@ -40,11 +43,13 @@ type Target = {
 };
 
 const GATEWAY_SCENARIOS = ['instances', 'relay', 'members', 'migration'] as const;
-/** `direct` is any of the others, with members in direct mode and their faults. */
-export const SCENARIOS = [...GATEWAY_SCENARIOS, 'direct'] as const;
+/** `direct` is any of those, with members in direct mode and their faults. `topics` loses topics. */
+export const SCENARIOS = [...GATEWAY_SCENARIOS, 'direct', 'topics'] as const;
 const INSTANCE_COUNT = 3;
 /** A stall can outlast this session of a member without ending that of the instance. */
 const SHORT_SESSION_MS = 1_300;
+/** Like a real session, this outlasts the 5 s for which a heartbeat can wait for topic metadata. */
+const LONG_SESSION_MS = 6_000;
 const ROUNDS = 4;
 const ROUND_MS_MAX = 7_000;
 /** Covers a placeholder's JoinGroup that was lost, the back-off after it and an aborted migration. */
@@ -52,13 +57,13 @@ const RECOVERY_MS_MAX = 120_000;
 const COMMIT_STEPS = ['OffsetCommit', 'TxnOffsetCommit'];
 /** The only errors that an instance is expected to log. */
 const STORE_OUTAGE = /^(Failed to load shard|Timed out writing records)/;
+const GATEWAY_FAULTS: Faults = { ...INSTANCE_FAULTS, ...PEER_FAULTS, ...MEMBER_FAULTS };
 const ALL_FAULTS: Faults = {
-  ...INSTANCE_FAULTS,
-  ...PEER_FAULTS,
-  ...MEMBER_FAULTS,
+  ...GATEWAY_FAULTS,
   ...DIRECT_FAULTS,
+  ...TOPIC_FAULTS,
+  ...METADATA_FAULTS,
 };
-const GATEWAY_FAULTS = Object.keys(ALL_FAULTS).filter((name) => !(name in DIRECT_FAULTS));
 
 /** Runs rounds of faults and membership changes, and then waits for the groups to recover. */
 export async function randomRun(plan: Plan, seed: number): Promise<RunResult> {
@@ -83,10 +88,9 @@ export function describeFailure({ violations, faults, history }: RunResult): str
 
 class RandomRun {
   readonly #world: World;
-  readonly #scenario: (typeof GATEWAY_SCENARIOS)[number];
+  readonly #scenario: Exclude<Scenario, 'direct'>;
   readonly #fault: Plan['fault'];
   readonly #violation: Violation | undefined;
-  readonly #applications: readonly Application[];
   readonly #faults: string[] = [];
   #targets: Target[] = [];
 
@@ -94,19 +98,19 @@ class RandomRun {
     const scenario =
       named === 'direct' ? (base ?? world.pick(GATEWAY_SCENARIOS) ?? 'members') : named;
     if (named === 'direct') world.directPerThousand = world.random.below(2) === 0 ? 1_000 : 600;
+    if (named === 'topics') {
+      world.topics = new SimulatedTopics(world);
+      world.directPerThousand = world.random.below(3) === 0 ? 1_000 : 0;
+    }
     this.#violation = violation;
     this.#fault = fault;
     this.#world = world;
     this.#scenario = scenario;
     // In a migration, one group starts with each protocol.
-    this.#applications = GROUP_IDS.map(
-      (groupId, index) =>
-        new Application(
-          world,
-          groupId,
-          scenario === 'migration' && index > 0 ? 'classic' : 'streams',
-        ),
-    );
+    for (const [index, groupId] of GROUP_IDS.entries()) {
+      const protocol = scenario === 'migration' && index > 0 ? 'classic' : 'streams';
+      world.applications.push(new Application(world, groupId, protocol));
+    }
   }
 
   async run() {
@@ -118,27 +122,29 @@ class RandomRun {
     world.balancedPerThousand = this.#scenario === 'instances' ? 300 : 1_000;
     world.clientTimeoutMs = REQUEST_TIMEOUT_MS * (random.below(2) === 0 ? 1 : 10);
     world.busyPerThousand = 30;
-    world.isStateful = !isMigration && random.below(3) > 0;
+    world.isStateful = world.topics !== undefined || (!isMigration && random.below(3) > 0);
     const isShort = this.#scenario === 'members' && random.below(2) === 0;
     world.settings = {
       ...world.settings,
       ...(isShort && { sessionTimeoutMs: SHORT_SESSION_MS }),
+      ...(world.topics && { sessionTimeoutMs: LONG_SESSION_MS }),
       assignmentIntervalMs: random.below(2) * 1_000,
     };
     world.onStep = (step, instance) => this.#strike(step, instance);
     this.#replaceInstances();
-    for (const application of this.#applications) {
+    for (const application of world.applications) {
       for (let count = isMigration || this.#scenario === 'members' ? 2 : 1; count > 0; count--)
         application.addThread();
     }
-    await time.advance(isMigration ? 3_000 : random.below(3_000));
+    await time.advance(isMigration || world.topics ? 3_000 : random.below(3_000));
     for (let round = 0; round < ROUNDS && !this.#hasFailed; round++) {
       this.#replaceInstances();
-      for (const application of this.#applications) this.#change(application);
+      for (const application of world.applications) this.#change(application);
       if (random.below(4) === 0) world.kafka.compact();
       this.#targets = [...this.#targets.filter(({ persists }) => persists), this.#chooseTarget()];
       if (this.#scenario === 'members') this.#targets.push(this.#chooseTarget());
-      if (world.directPerThousand > 0 && random.below(3) > 0)
+      if (this.#scenario === 'topics') this.#targets.push(...this.#chooseTopicTargets());
+      else if (world.directPerThousand > 0 && random.below(3) > 0)
         this.#targets.push({
           faults: Object.keys(DIRECT_FAULTS),
           steps: ['Heartbeat'],
@@ -151,8 +157,10 @@ class RandomRun {
     world.lossPerThousand = 0;
     world.transactionFaultsPerThousand = 0;
     world.busyPerThousand = 0;
-    if (!this.#hasFailed && (this.#violation ?? 'no recovery') === 'no recovery')
-      await this.#recover();
+    // A loss often has its consequences only while the groups recover.
+    const mayFailLater =
+      (this.#violation ?? 'no recovery') === 'no recovery' || world.topics !== undefined;
+    if (!this.#hasFailed && mayFailLater) await this.#recover();
     this.#inspectInstances();
     return {
       violations: invariants.violations,
@@ -204,7 +212,7 @@ class RandomRun {
     const instanceFaults = Object.keys(INSTANCE_FAULTS);
     const peerFaults = Object.keys(PEER_FAULTS);
     if (random.below(this.#scenario === 'instances' ? 2 : 5) === 0) {
-      const faults = random.below(3) > 0 ? ['crash'] : GATEWAY_FAULTS;
+      const faults = random.below(3) > 0 ? ['crash'] : Object.keys(GATEWAY_FAULTS);
       return { faults, steps: [world.pick(DURABLE_STEPS) ?? ''], skipped: 0, persists: true };
     }
     switch (this.#scenario) {
@@ -221,11 +229,26 @@ class RandomRun {
         const faults = random.below(4) === 0 ? peerFaults : Object.keys(MEMBER_FAULTS);
         return { faults, steps: ['assignment'], skipped: random.below(4) };
       }
+      // Offsets are fetched when a group stops, and when a member receives a task.
+      case 'topics': {
+        const faults = random.below(2) === 0 ? ['crash', 'stop'] : Object.keys(GATEWAY_FAULTS);
+        return { faults, steps: ['assignment', 'OffsetFetch'], skipped: random.below(8) };
+      }
       case 'migration': {
         const faults = random.below(3) === 0 ? peerFaults : instanceFaults;
         return { faults, steps: ['TakingOver', 'HandingBack'], skipped: random.below(24) };
       }
     }
+  }
+
+  #chooseTopicTargets(): readonly Target[] {
+    const { random } = this.#world;
+    const kinds = [...(random.below(2) === 0 ? [METADATA_FAULTS] : []), TOPIC_FAULTS];
+    return kinds.map((faults) => ({
+      faults: Object.keys(faults),
+      steps: ['Heartbeat'],
+      skipped: random.below(16),
+    }));
   }
 
   async #recover(): Promise<void> {
@@ -235,14 +258,15 @@ class RandomRun {
     let obstacle: string | undefined;
     do {
       this.#replaceInstances();
-      for (const application of this.#applications) {
+      for (const application of world.applications) {
         if (application.threads.length === 0) application.addThread();
         else application.restartOutdatedThread();
       }
       await time.advance(1_000);
       obstacle = this.#findObstacle(startMs);
-    } while (obstacle !== undefined && time.nowMs < startMs + RECOVERY_MS_MAX);
-    if (obstacle !== undefined) world.invariants.report('no recovery', obstacle);
+    } while (obstacle !== undefined && !this.#hasFailed && time.nowMs < startMs + RECOVERY_MS_MAX);
+    if (obstacle !== undefined && !this.#hasFailed)
+      world.invariants.report('no recovery', obstacle);
   }
 
   #findObstacle(startMs: number): string | undefined {
@@ -254,7 +278,11 @@ class RandomRun {
     if (instances.some(({ relay }) => relay.peers.counts().connected !== INSTANCE_COUNT - 1))
       return 'disconnected peers';
     if (this.#world.peerNetwork.hasDeadConnection) return 'a dead peer connection is in use';
-    if (!this.#applications.every(({ hasMigrated }) => hasMigrated)) return 'unfinished migration';
+    const operators = this.#world.topics?.operators ?? [];
+    if (operators.some(({ isBusy }) => isBusy)) return 'an unfinished procedure';
+    if (operators.some(({ checker }) => checker.awaitsStop)) return 'an unnoticed loss';
+    if (!this.#world.applications.every(({ hasMigrated }) => hasMigrated))
+      return 'unfinished migration';
     if (this.#world.threads.some((one) => one instanceof StreamsMember && !one.isAcknowledged))
       return 'an unacknowledged assignment';
     return this.#world.hasCommittedSince(startMs) ? undefined : 'no commits';

@@ -62,6 +62,7 @@ export abstract class StreamThread {
   sessionEndMs = 0;
   /** The instance that handled the latest membership request. */
   owner: SimulatedInstance | undefined;
+  stoppedAtMs = Number.POSITIVE_INFINITY;
   protected readonly world: World;
   #sentAtMs = 0;
 
@@ -92,6 +93,7 @@ export abstract class StreamThread {
   kill(): void {
     this.world.trace.add(this.groupId, `${this.name} stops`);
     this.process.isAlive = false;
+    this.stoppedAtMs = this.world.time.nowMs;
     this.client.disconnect();
     this.committer.client.disconnect();
   }

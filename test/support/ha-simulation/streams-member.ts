@@ -5,7 +5,13 @@ import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { ExceptionId } from '../exceptions.ts';
 import { streamsJoin } from '../migration/scripted-members.ts';
 import { Borrower } from './borrower.ts';
-import { CHANGELOG_TOPIC, REBALANCE_TIMEOUT_MS, TASK_COUNT, TOPIC } from './parameters.ts';
+import {
+  CHANGELOG_TOPIC,
+  REBALANCE_TIMEOUT_MS,
+  TASK_COUNT,
+  TOPIC,
+  topicName,
+} from './parameters.ts';
 import { StreamThread, type ThreadOptions } from './stream-thread.ts';
 import type { World } from './world.ts';
 
@@ -17,6 +23,9 @@ const NO_TASKS: Assignment = { active: [], standby: [] };
 const BACKOFF_MS = { min: 50, max: 200 };
 /** With one of these statuses, which include ASSIGNMENT_DELAYED, the client processes no task. */
 const NOT_READY_STATUSES: readonly number[] = [1, 2, 3, 5];
+const MISSING_SOURCE_TOPICS = 1;
+const INCORRECTLY_PARTITIONED_TOPICS = 2;
+const ASSIGNMENT_DELAYED = 5;
 /** Every replica is caught up with a changelog that does not grow. */
 const OFFSETS = Array.from({ length: TASK_COUNT }, (_, partition) => ({
   subtopologyId: '0',
@@ -84,6 +93,8 @@ export class StreamsMember extends StreamThread {
     const sentAtMs = this.world.time.nowMs;
     this.#isHeartbeatDue = false;
     const response = await this.#send(this.#buildRequest());
+    if (response !== undefined && this.#stopsForLoss(response, sentAtMs))
+      return this.process.sleep(0);
     if (response?.errorCode === ERROR_CODES.NONE) {
       // A new interval restarts the timer.
       const isSame = response.heartbeatIntervalMs === this.#intervalMs;
@@ -115,12 +126,43 @@ export class StreamsMember extends StreamThread {
     const offsets = this.world.isStateful ? OFFSETS : [];
     const report = { taskOffsets: offsets, taskEndOffsets: offsets };
     if (memberEpoch === 0) {
-      const stateChangelogTopics = this.world.isStateful ? [{ name: CHANGELOG_TOPIC }] : [];
-      const subtopologies = [{ subtopologyId: '0', sourceTopics: [TOPIC], stateChangelogTopics }];
+      const subtopologies = [{ subtopologyId: '0', ...this.#topics() }];
       const join = { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, topology: { subtopologies } };
       return { ...streamsJoin({ processId }), ...join, ...report };
     }
     return { memberEpoch, ...(this.#lastSent === undefined && report), ...this.#changedLists() };
+  }
+
+  #topics() {
+    const { groupId, world } = this;
+    if (world.topics === undefined) {
+      const stateChangelogTopics = world.isStateful ? [{ name: CHANGELOG_TOPIC }] : [];
+      return { sourceTopics: [TOPIC], stateChangelogTopics };
+    }
+    // A stream that is merged with its repartitioned copy needs only one subtopology.
+    const repartition = topicName(groupId, 'repartition');
+    return {
+      sourceTopics: [topicName(groupId, 'input')],
+      stateChangelogTopics: [{ name: topicName(groupId, 'changelog') }],
+      repartitionSinkTopics: [repartition],
+      repartitionSourceTopics: [{ name: repartition, partitions: TASK_COUNT }],
+    };
+  }
+
+  /** Ends the thread if the response stops or refuses it, and tells the group's operator. */
+  #stopsForLoss({ errorCode, errorMessage, status }: Response, sentAtMs: number): boolean {
+    const operator = this.world.topics?.operatorOf(this.groupId);
+    const detailOf = (code: number) =>
+      status?.find(({ statusCode }) => statusCode === code)?.statusDetail;
+    if (detailOf(MISSING_SOURCE_TOPICS) !== undefined) operator?.checker.missedInput(this);
+    const text =
+      errorCode === ERROR_CODES.STREAMS_INVALID_TOPOLOGY
+        ? (errorMessage ?? '')
+        : detailOf(INCORRECTLY_PARTITIONED_TOPICS);
+    if (operator === undefined || text === undefined) return false;
+    operator.threadStopped(this, text, sentAtMs);
+    this.leave();
+    return true;
   }
 
   #changedLists() {
@@ -148,8 +190,18 @@ export class StreamsMember extends StreamThread {
     if (activeTasks !== null && standbyTasks !== null)
       this.#target = { active: partitionsOf(activeTasks), standby: partitionsOf(standbyTasks) };
     const isPaused = status?.some(({ statusCode }) => NOT_READY_STATUSES.includes(statusCode));
-    if (isPaused && this.#target.active.some((partition) => this.tasks.has(partition)))
-      invariants.report('paused task', `${this.name} must pause tasks that it keeps`, this.groupId);
+    const { checker } = this.world.topics?.operatorOf(this.groupId) ?? {};
+    if (isPaused && this.#target.active.some((partition) => this.tasks.has(partition))) {
+      const isDelayed = status?.some(({ statusCode }) => statusCode === ASSIGNMENT_DELAYED);
+      if (checker?.hasLostTopic && !isDelayed) invariants.excuse('topicsNotReady');
+      else
+        invariants.report(
+          'paused task',
+          `${this.name} must pause tasks that it keeps`,
+          this.groupId,
+        );
+    }
+    checker?.continued(this, !isPaused && this.#target.active.length > 0, sentAtMs);
     if (this.#reconciliation === undefined) void this.#reconcile();
   }
 

@@ -2,6 +2,7 @@ import { shardOf } from '../../../machines/model/ids.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
 import { SeededRandom } from '../seeded-random.ts';
+import type { Application } from './application.ts';
 import { ClassicMember } from './classic-member.ts';
 import { CommitChecker } from './commit-checker.ts';
 import { Invariants } from './invariants.ts';
@@ -16,12 +17,15 @@ import {
   REQUEST_TIMEOUT_MS,
   SHARD_COUNT,
   TASK_COUNT,
+  TOPIC,
+  topicName,
 } from './parameters.ts';
 import { PeerNetwork } from './peer-network.ts';
 import type { ClientInterceptor } from './simulated-client.ts';
 import { SimulatedInstance } from './simulated-instance.ts';
 import { SimulatedKafka } from './simulated-kafka.ts';
 import { SimulatedTime } from './simulated-time.ts';
+import type { SimulatedTopics } from './simulated-topics.ts';
 import type { Protocol, StreamThread, ThreadOptions } from './stream-thread.ts';
 import { StreamsMember } from './streams-member.ts';
 import { Trace } from './trace.ts';
@@ -44,6 +48,9 @@ export class World {
   /** The names of the noteworthy steps that have occurred. */
   readonly steps = new Set<string>();
   readonly random: SeededRandom;
+  readonly applications: Application[] = [];
+  /** Set before the first instance starts in a run that loses topics. Otherwise all topics always exist. */
+  topics: SimulatedTopics | undefined;
   /** How many of a thousand messages the network loses. */
   lossPerThousand = 0;
   /** How many of a thousand transactions are aborted, and how many end late. */
@@ -89,6 +96,10 @@ export class World {
 
   get threads(): StreamThread[] {
     return this.#threads.filter(({ process }) => process.isAlive);
+  }
+
+  inputOf(groupId: string): string {
+    return this.topics === undefined ? TOPIC : topicName(groupId, 'input');
   }
 
   addInstance(): SimulatedInstance {
