@@ -11,12 +11,12 @@ export type UpdateMutant = {
 export const RULE_MUTANTS: readonly UpdateMutant[] = [
   {
     rule: 'the refusal of a shifted changelog',
-    edit: ['conflicts', 'findShiftedChangelog(comparison) ??', ' '],
+    edit: ['conflicts', 'findShiftedChangelog(running, next) ??', ' '],
     expectedFailure: /Invariant C/,
   },
   {
     rule: 'the refusal of a dropped repartition topic',
-    edit: ['conflicts', 'findDroppedRepartition(comparison) ??', ' '],
+    edit: ['conflicts', 'findDroppedRepartition(running, next) ??', ' '],
     expectedFailure: /Invariant A: .* is written, but not read/,
   },
   {
