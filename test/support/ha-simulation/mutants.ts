@@ -59,6 +59,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the comparison of the ids of inputs',
+    firstSeed: 15,
     violation: 'ignored loss',
     mutate: (instance) =>
       changeCache(instance, ({ apply }) => ({
@@ -71,6 +72,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the offsets with which a group stopped',
+    firstSeed: 6,
     violation: 'ignored loss',
     mutate({ harness: { router } }) {
       router.knownTopics.recordStop = async () => 'NONE';
@@ -78,6 +80,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the search for unread records in a repartition topic',
+    firstSeed: 19,
     violation: 'ignored loss',
     mutate({ harness: { router } }) {
       const recordStop = router.knownTopics.recordStop.bind(router.knownTopics);
@@ -87,6 +90,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the record of a reset through Headgate',
+    firstSeed: 21,
     violation: 'needless stop',
     mutate({ harness: { router } }) {
       router.knownTopics.recordReset = async () => 'NONE';
