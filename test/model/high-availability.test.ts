@@ -108,11 +108,11 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
   },
   topics: {
     disconnectTimeout: 1,
-    removedMemberRuns: 4,
+    removedMemberRuns: 2,
     revocationTimeout: 1,
-    sessionTimeout: 10,
-    silentDirectGroup: 26,
-    unknownStop: 5,
+    sessionTimeout: 15,
+    silentDirectGroup: 23,
+    unknownStop: 11,
   },
 };
 

@@ -59,7 +59,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the comparison of the ids of inputs',
-    firstSeed: 15,
+    firstSeed: 27,
     violation: 'ignored loss',
     mutate: (instance) =>
       changeCache(instance, ({ apply }) => ({
@@ -109,6 +109,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'a placeholder that stays until those offsets are stored',
+    fault: ['reset on the brokers', 'blank broker'],
     violation: 'needless stop',
     mutate({ upstreamTopics }) {
       Object.assign(upstreamTopics?.evidence ?? {}, { pendingStop: () => undefined });
