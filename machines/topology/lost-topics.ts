@@ -100,11 +100,16 @@ function checkFormerReader(
   const { formerReaders } = builder.transient;
   const inputs = formerReaders?.get(memberId);
   if (formerReaders === undefined || inputs === undefined) return;
-  const others = formerReaders.delete(memberId);
-  builder.updateTransient({ formerReaders: others.size === 0 ? undefined : others });
   // A member that joins has dropped its tasks, and fetches the committed offsets again.
-  if (memberEpoch === JOIN_EPOCH) return;
-  const lost = knownTopicsOf(builder.group, topology).filter(({ name }) => inputs.includes(name));
+  const harmed = memberEpoch === JOIN_EPOCH ? [] : inputs;
+  let others = formerReaders.delete(memberId);
+  // One reader stops the group. The others must not stop it again once the loss has been accepted.
+  for (const [otherId, names] of harmed.length > 0 ? others : []) {
+    const remaining = names.filter((name) => !harmed.includes(name));
+    others = remaining.length > 0 ? others.set(otherId, remaining) : others.delete(otherId);
+  }
+  builder.updateTransient({ formerReaders: others.size === 0 ? undefined : others });
+  const lost = knownTopicsOf(builder.group, topology).filter(({ name }) => harmed.includes(name));
   markLost(builder, topology, lost);
 }
 

@@ -122,6 +122,14 @@ describe('A lost topic', () => {
       );
     });
 
+    it('does not stop the group for a second reader once the loss has been accepted', () => {
+      const group = running('A', 'B');
+      group.create('a');
+      expect(statusesOf(group.heartbeat('A'))).to.deep.equal(STOPPED);
+      group.acceptLoss(['a']);
+      expect(statusesOf(group.heartbeat('B'))).to.deep.equal([]);
+    });
+
     it('stays lost until a reset, although every input has a new id and no offset', () => {
       const group = running('A');
       for (const name of ['a', 'b']) group.create(name);
