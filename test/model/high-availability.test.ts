@@ -108,10 +108,11 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
   },
   topics: {
     disconnectTimeout: 1,
-    removedMemberRuns: 2,
+    removedMemberRuns: 3,
     revocationTimeout: 1,
     sessionTimeout: 15,
-    silentDirectGroup: 23,
+    silentDirectGroup: 26,
+    topicsNotReady: 1,
     unknownStop: 11,
   },
 };

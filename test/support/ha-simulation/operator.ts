@@ -22,6 +22,7 @@ import type { World } from './world.ts';
 export type ResetRoute = 'through Headgate' | 'on the brokers';
 
 const RETRY_MS = 200;
+const STRAY_SEARCH_ATTEMPTS = 150;
 
 /** Deletes one group's topics, by accident or on purpose, and takes a way out when the group stops. */
 export class Operator {
@@ -142,7 +143,10 @@ export class Operator {
     const rewound = ++this.#lastRewind;
     commits.rewinding(groupId);
     this.#wasResetOnBrokers = route === 'on the brokers';
-    for (;;) {
+    for (let attempt = 1; ; attempt++) {
+      // This stands in for the gateway's search for placeholders that a former owner has left behind.
+      if (attempt % STRAY_SEARCH_ATTEMPTS === 0)
+        this.#world.findOwner(shardOf(groupId, SHARD_COUNT))?.placeholders.reportListed(groupId);
       const present = kafka.coordinator.offsets.fetch(groupId, offsetKey(name, 0), false);
       const committedOffset =
         isRewind || present.committedOffset < 0n ? rewound : present.committedOffset;
