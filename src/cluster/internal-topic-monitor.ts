@@ -6,7 +6,6 @@ import { truncateList } from '../../machines/lib/truncate-list.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { guardsState } from '../../machines/topology/known-topics.ts';
-import type { DescriptionReader } from '../description/history.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { ITEMS_PER_TURN } from '../lib/time-slicer.ts';
 import {
@@ -16,7 +15,7 @@ import {
   mismatchText,
   type TopicConfigReader,
 } from './internal-topic-check.ts';
-import { type ExpiringTable, findExpiringTables, readGlobalTopics } from './table-topics.ts';
+import { type ExpiringTable, findExpiringTables } from './table-topics.ts';
 
 const SCAN_INTERVAL_MS = 2_000;
 /** Topic metadata does not reveal config changes, so they have to be polled. */
@@ -27,7 +26,8 @@ export type InternalTopicMonitorDependencies = {
   readonly coordinator: Pick<GroupCoordinator, 'groupIds' | 'view' | 'journal'>;
   readonly topics: Pick<TopicsPort, 'view'>;
   readonly readTopicConfigs: TopicConfigReader;
-  readonly descriptions: DescriptionReader | undefined;
+  /** Absent if no topology descriptions are stored. */
+  readonly readGlobalTopics?: ((groupId: string) => Promise<readonly string[]>) | undefined;
   readonly behaviour: Behaviour;
   readonly clock: Clock;
   readonly log: Log;
@@ -147,7 +147,7 @@ export class InternalTopicMonitor {
 
   /** Keeps the previous result if nothing could be read, and logs each failure once. */
   async #checkTables(view: GroupView): Promise<TableCheck> {
-    const { descriptions, readTopicConfigs, behaviour, topics } = this.#deps;
+    const { readGlobalTopics, readTopicConfigs, behaviour, topics } = this.#deps;
     const { group } = view;
     const { groupId } = group;
     const revision = revisionOf(view);
@@ -158,9 +158,7 @@ export class InternalTopicMonitor {
     let result: Pick<TableCheck, 'tables' | 'error'>;
     try {
       globalTopics ??=
-        descriptions && mayHaveDescription(group)
-          ? await readGlobalTopics(groupId, descriptions)
-          : [];
+        readGlobalTopics && mayHaveDescription(group) ? await readGlobalTopics(groupId) : [];
       result = await findExpiringTables(group, globalTopics, readTopicConfigs);
     } catch (error) {
       result = { tables: last?.tables ?? [], error: errorMessage(error) };

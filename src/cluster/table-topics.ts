@@ -7,12 +7,8 @@
  */
 
 import type { Group } from '../../machines/model/group.ts';
-import { type DescriptionReader, readCurrentDescription } from '../description/history.ts';
 import { describeErrors, type TopicConfigReader } from './internal-topic-check.ts';
-import { TOPIC_NAME_LENGTH_MAX } from './topic-name.ts';
 
-/** A description comes from a client, and can name any number of topics. */
-const GLOBAL_TOPICS_MAX = 1_000;
 const LIMITS = ['retention.ms', 'retention.bytes'];
 /** A reader takes only the names of the configs. */
 const WANTED = new Map(['cleanup.policy', ...LIMITS].map((config) => [config, '']));
@@ -22,18 +18,6 @@ export type ExpiringTable = {
   /** The configs that delete its records, such as "cleanup.policy=delete and retention.ms=1000". */
   readonly configs: string;
 };
-
-/** Only the topology description names the topics of global tables. Rejects if it cannot be read. */
-export async function readGlobalTopics(
-  groupId: string,
-  descriptions: DescriptionReader,
-): Promise<readonly string[]> {
-  const description = await readCurrentDescription(groupId, descriptions);
-  return (description?.globalStores ?? [])
-    .flatMap(({ source }) => source.topics)
-    .filter((name) => name.length <= TOPIC_NAME_LENGTH_MAX)
-    .slice(0, GLOBAL_TOPICS_MAX);
-}
 
 /** `error` says why some topics could not be checked. Rejects if none could. */
 export async function findExpiringTables(

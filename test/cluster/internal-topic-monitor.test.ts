@@ -51,7 +51,6 @@ async function monitor(
         ? { configs: new Map(), errors: new Map([['c', 'TOPIC_AUTHORIZATION_FAILED']]) }
         : { configs: new Map([['c', new Map(Object.entries(state.actual))]]), errors: new Map() };
     },
-    descriptions: undefined,
     behaviour: resolveBehaviour('kip'),
     clock,
     log,
