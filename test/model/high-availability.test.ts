@@ -107,13 +107,12 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     silentDirectGroup: 14,
   },
   topics: {
-    disconnectTimeout: 1,
     removedMemberRuns: 3,
-    revocationTimeout: 1,
+    revocationTimeout: 3,
     sessionTimeout: 15,
-    silentDirectGroup: 26,
+    silentDirectGroup: 24,
     topicsNotReady: 1,
-    unknownStop: 11,
+    unknownStop: 5,
   },
 };
 

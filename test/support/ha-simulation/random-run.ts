@@ -48,8 +48,8 @@ export const SCENARIOS = [...GATEWAY_SCENARIOS, 'direct', 'topics'] as const;
 const INSTANCE_COUNT = 3;
 /** A stall can outlast this session of a member without ending that of the instance. */
 const SHORT_SESSION_MS = 1_300;
-/** Like a real session, this outlasts the 5 s for which a heartbeat can wait for topic metadata. */
-const LONG_SESSION_MS = 6_000;
+/** Like the defaults, these outlast the 5 s for which a heartbeat can wait for topic metadata. */
+const LONG_TIMEOUTS = { sessionTimeoutMs: 6_000, disconnectTimeoutMs: 5_500 };
 const ROUNDS = 4;
 const ROUND_MS_MAX = 7_000;
 /** Covers a placeholder's JoinGroup that was lost, the back-off after it and an aborted migration. */
@@ -127,7 +127,7 @@ class RandomRun {
     world.settings = {
       ...world.settings,
       ...(isShort && { sessionTimeoutMs: SHORT_SESSION_MS }),
-      ...(world.topics && { sessionTimeoutMs: LONG_SESSION_MS }),
+      ...(world.topics && LONG_TIMEOUTS),
       assignmentIntervalMs: random.below(2) * 1_000,
     };
     world.onStep = (step, instance) => this.#strike(step, instance);
