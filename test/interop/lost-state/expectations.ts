@@ -15,8 +15,8 @@ import {
 } from './scenarios.ts';
 import {
   ACCEPT_LOSS,
-  FORMER_NAMES,
   FORMER_ORDER,
+  formerNames,
   REPAIR_CONFIG,
   RESET,
   REWIND,
@@ -106,16 +106,20 @@ export const REFUSALS: readonly Refusal[] = [
     cause: (id) => `a generated name has shifted, so the store of ${id}-${FIRST_CHANGELOG} would`,
     expectOutput: exactly(everyKey(1, 2, 3)),
     recoveries: [
-      { wayOut: FORMER_NAMES, output: everyKey(4) },
+      { wayOut: formerNames('storeName'), output: everyKey(4) },
       { wayOut: ACCEPT_LOSS, output: everyKey(1) },
     ],
   },
   {
     scenario: SWAPPED_STORES,
-    cause: () => 'keeps none of its inputs, so it may continue the state of another operator',
+    cause: (id) => `Cannot start this topology: the unnamed store of ${id}-${FIRST_CHANGELOG}, `,
     expectOutput: exactly(everyKey(1, 2, 3)),
     recoveries: [
-      { wayOut: FORMER_NAMES, output: everyKey(4), secondOutput: everyKey(1, 2) },
+      {
+        wayOut: formerNames('secondStoreName', 'storeName'),
+        output: everyKey(4),
+        secondOutput: everyKey(1, 2),
+      },
       { wayOut: FORMER_ORDER, output: everyKey(4), secondOutput: everyKey(1, 2) },
     ],
   },
@@ -160,7 +164,7 @@ export async function expectRefusal(
   await scenario.cause(app);
   await interlude?.();
   await scenario.carryOn(app);
-  const refusal = await app.failure();
+  const refusal = await app.refusal();
   expect(refusal).to.contain(cause(app.id));
   await expectAtRefusal?.(app);
   await app.stopAll();

@@ -27,7 +27,11 @@ const VARIANTS: readonly Variant[] = [
 function brokerOf(version: string): Broker {
   return {
     version,
-    settings: { 'log.cleaner.backoff.ms': 1_000, 'auto.create.topics.enable': 'false' },
+    settings: {
+      'log.cleaner.backoff.ms': 1_000,
+      'log.cleaner.min.cleanable.ratio': 0.01,
+      'auto.create.topics.enable': 'false',
+    },
   };
 }
 

@@ -50,6 +50,7 @@ export class RoundApplication extends DirectApplication {
   readonly secondOutput = `${this.id}-out2`;
   /** The options of `StreamsApp.java` with which instances start from now on. */
   version: Options;
+  readonly guarantee: Variant['guarantee'];
   readonly #site: Site;
   readonly #partitions: number;
   readonly #options: Options;
@@ -68,6 +69,7 @@ export class RoundApplication extends DirectApplication {
     super(id, site.cluster, site.coordinator, options);
     this.#options = options;
     this.version = version;
+    this.guarantee = guarantee;
     this.#site = site;
     this.#partitions = version.tasks ?? PARTITIONS;
   }
@@ -142,17 +144,22 @@ export class RoundApplication extends DirectApplication {
     );
   }
 
-  /** Waits until a thread fails, and returns the cause once every instance has logged it. */
-  async failure(): Promise<string> {
-    const { error = '' } = await this.waitFor('a failure', async () => this.events('uncaught')[0]);
-    // The event lists the causes, each as "class: message". A TopologyException adds a prefix.
-    const message = error.replace(/^(.* <- )?[\w.]+: (Invalid topology: )?/s, '');
-    for (const [name, { log }] of this.#instances) {
-      const isLogged = (line: string) =>
-        line.includes(`clientId=${this.id}-${name}-`) && line.includes(message);
-      await this.waitFor(`"${message}" in the log of ${name}`, async () => log.some(isLogged));
+  /**
+   * Waits until every instance has logged a refusal, and returns one such line. An instance must
+   * also fail, unless it is killable, because its thread may then be blocked.
+   */
+  async refusal(): Promise<string> {
+    let line = '';
+    for (const [name, jvm] of this.#instances) {
+      const isRefusal = (text: string) =>
+        text.includes(`clientId=${this.id}-${name}-`) && text.includes('groups accept-loss');
+      line = await this.waitFor(`a refusal in the log of ${name}`, async () =>
+        jvm.log.find(isRefusal),
+      );
+      if (jvm === this.cluster.client)
+        await this.waitFor('a failure', async () => super.events('uncaught').length > 0);
     }
-    return message;
+    return line;
   }
 
   deleteLocalState(...names: readonly string[]): void {

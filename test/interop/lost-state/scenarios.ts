@@ -71,7 +71,9 @@ export const SWAPPED_STORES: Scenario = {
     await processThreeRounds(app);
     await app.process([1], { topic: app.secondInput });
     await app.stopAll();
-    app.version = { ...app.version, edits: ['prepended'] };
+    // The pipelines exchange their topics, so that no generated name is added or dropped.
+    const { input, output, secondInput, secondOutput } = app;
+    app.version = { ...app.version, in: secondInput, out: secondOutput, in2: input, out2: output };
   },
   async carryOn(app) {
     await restartWithFourthRound(app);
@@ -116,7 +118,8 @@ export const RECREATED_INPUT: Scenario = {
   title: 'the input of a running application is deleted and created again',
   version: { shape: 'dsl', base: 'copy' },
   async cause(app) {
-    await app.start('a');
+    // The commit of a transaction with offsets of the new topic can block for minutes.
+    await (app.guarantee === 'exactly-once' ? app.startKillable('a') : app.start('a'));
     await processThreeRounds(app);
     await app.deleteTopics(app.input);
     // After a longer pause, the application can end because its source topic is missing.

@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import { toolClasses } from '../../support/kafka/kafka-tools.ts';
 import { kafkaTool } from '../../support/oracle.ts';
 import type { RoundApplication } from './round-application.ts';
+import { SWAPPED_STORES } from './scenarios.ts';
 
 export type WayOut = {
   /** Completes the phrase "continues after". */
@@ -21,26 +22,25 @@ function printedArguments(refusal: string, start: string): readonly string[] {
     .map((word) => word.replace(/^'(.*)'$/, '$1'));
 }
 
-/** Returns the generated store names that `headgate groups topology` shows, in ascending order. */
-async function formerStoreNames(app: RoundApplication, refusal: string): Promise<string[]> {
-  const args = printedArguments(refusal, 'headgate groups topology');
-  const topology = await app.headgate(...args, app.id);
-  return [...new Set(topology.match(/KSTREAM-AGGREGATE-STATE-STORE-\d+/g))].sort();
+/** @param options The options that name the stores, in the order of their former generated names. */
+export function formerNames(...options: readonly string[]): WayOut {
+  return {
+    title: 'the stores get their former names',
+    async follow(app, refusal) {
+      const args = printedArguments(refusal, 'headgate groups topology');
+      const topology = await app.headgate(...args, app.id);
+      const names = [...new Set(topology.match(/KSTREAM-AGGREGATE-STATE-STORE-\d+/g))].sort();
+      const named = Object.fromEntries(options.map((option, index) => [option, names[index]]));
+      app.version = { ...app.version, ...named };
+    },
+  };
 }
-
-export const FORMER_NAMES: WayOut = {
-  title: 'the stores get their former names',
-  async follow(app, refusal) {
-    const [storeName, secondStoreName] = await formerStoreNames(app, refusal);
-    app.version = { ...app.version, storeName, ...(secondStoreName && { secondStoreName }) };
-  },
-};
 
 export const FORMER_ORDER: WayOut = {
   title: 'the operators get their former order',
   async follow(app, refusal) {
     expect(refusal).to.contain('Declare the operators in their former order');
-    app.version = { ...app.version, edits: ['appended'] };
+    app.version = SWAPPED_STORES.version;
   },
 };
 
