@@ -26,6 +26,9 @@ type Loss = {
   excuse?: ExceptionId | undefined;
 };
 
+/** The delay of a confirmation, and two polls, because not every report reaches the cache. */
+const CONFIRMATION_MS = 3 * METADATA_POLL_MS;
+
 /** What the brokers have told one instance about one topic. A missing topic has no id. */
 export class TopicReports {
   /** For each id that was ever reported, when two brokers had contradicted it for long enough. */
@@ -38,7 +41,7 @@ export class TopicReports {
     const series = this.#series;
     if (series === undefined || series.topicId !== topicId)
       this.#series = { topicId, broker, sinceMs: nowMs };
-    else if (series.broker !== broker && nowMs - series.sinceMs >= METADATA_POLL_MS) {
+    else if (series.broker !== broker && nowMs - series.sinceMs >= CONFIRMATION_MS) {
       for (const [other, atMs] of this.#refutedAtMs)
         if (other !== topicId) this.#refutedAtMs.set(other, Math.min(atMs, nowMs));
     }
