@@ -144,6 +144,7 @@ const SHIFTED_FIX = procedure(
       /^Degraded: .*compared with epoch 1, it drops .*STATE-STORE.*starts empty/m,
     );
     await operator.stop('d');
+    await app.group('the return', ({ topology }) => topology?.epoch === 0);
     await operator.start(['c'], 2, canary);
     await operator.stop('b');
     await app.settled(1);

@@ -96,6 +96,19 @@ describe('Advice that leads to a full stop or a deletion', () => {
     expect(group.start('B', first)).to.include(`it drops ${REPARTITION}`);
   });
 
+  it('leads back to a withdrawn version whose successor has shifted a name and rolled out', () => {
+    const group = running(app(0, reads('a')));
+    group.run(app(1, reads('a', S1)), 'C');
+    group.leave('C');
+    group.settle('A');
+    group.run(app(1, reads('a', S5)), 'D');
+    group.stop();
+    const former = app(2, reads('a', S1));
+    expect(group.start('E', former)).to.include(`accept-loss g --topic ${S5}`);
+    group.acceptLoss([S5]);
+    expect(group.start('E', former)).to.equal(null);
+  });
+
   it('does not offer an update as the way back if both versions have lost a changelog', () => {
     const group = running(app(0, reads('a', NAMED)));
     group.run(app(1, reads('a', NAMED), reads('b')), 'C');
