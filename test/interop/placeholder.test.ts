@@ -166,11 +166,11 @@ for (const version of ['4.4.0', '3.9.2']) {
     });
 
     it('stays in the group by sending heartbeats', async () => {
-      for (let beats = 0; beats < 3; beats++) {
-        await clock.advance(30_000);
-        await new Promise((resolve) => setTimeout(resolve, 300));
+      // A round trip follows each step. In a jump of the clock, a pending response would look late.
+      for (let elapsedMs = 0; elapsedMs < 90_000; elapsedMs += 250) {
+        await clock.advance(250);
+        expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
       }
-      expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
       expect(running.log.nonDebugLines.filter(({ level }) => level !== 'info')).to.deep.equal([]);
     });
 
