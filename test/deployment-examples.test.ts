@@ -103,15 +103,20 @@ describe('the deployment examples', () => {
   }
 
   for (const file of STATEFUL_SETS) {
-    it(`start and stop the pods of ${file} together, keep their volumes, and discard old copies`, () => {
+    it(`start and stop the pods of ${file} together, and keep their volumes`, () => {
       const { spec } = parse(read(file).split('---')[0] ?? '');
       expect(spec.podManagementPolicy).to.equal('Parallel');
       expect(spec).not.to.have.property('persistentVolumeClaimRetentionPolicy');
-      expect(read(file).match(/state\.cleanup\S*=.*/g)).to.deep.equal([
-        `state.cleanup.dir.max.age.ms=${6 * 3_600_000}`,
-      ]);
     });
   }
+
+  it('delete old copies by their age only through the gateway, where no library checks them', () => {
+    const cleanupSettings = (file: string) => read(file).match(/state\.cleanup\S*=.*/g);
+    expect(cleanupSettings('static-application.yaml')).to.deep.equal([
+      `state.cleanup.dir.max.age.ms=${6 * 3_600_000}`,
+    ]);
+    expect(cleanupSettings('direct-statefulset.yaml')).to.equal(null);
+  });
 
   describe('and the recipe for a new application', () => {
     const page = readFileSync(join(projectRoot, 'docs/applications.md'), 'utf8');

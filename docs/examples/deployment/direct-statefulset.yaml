@@ -54,10 +54,6 @@ spec:
                 application.id=ledger
                 client.id=$(POD_NAME)
                 state.dir=/var/lib/streams/state
-                # An old copy would bring deleted rows back, so keep this well below the changelogs'
-                # delete.retention.ms, by default a day. The age counts from a task's last close, so a pod
-                # that is killed after six hours restores its state too.
-                state.cleanup.dir.max.age.ms=21600000
                 bootstrap.servers=broker1:9092,broker2:9092
                 headgate.bootstrap.servers=headgate:9092
           # The application must answer with status 200 only in the state RUNNING.
