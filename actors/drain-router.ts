@@ -1,4 +1,9 @@
-import { decideDrain, decideUndrain, refuseIfLost, unknownGroup } from '../machines/drain/drain.ts';
+import {
+  decideDrain,
+  decideUndrain,
+  refuseIfUnsafe,
+  unknownGroup,
+} from '../machines/drain/drain.ts';
 import { computeDrainProgress, type ProgressQuery } from '../machines/drain/progress.ts';
 import type { DrainOutcome, DrainRefusal, DrainRequest } from '../machines/model/drain.ts';
 import { ApiError, type ErrorName } from '../machines/model/errors.ts';
@@ -31,7 +36,9 @@ export class DrainRouter implements DrainCoordinator {
   async progress(groupId: string, query: ProgressQuery = {}): Promise<DrainOutcome> {
     const outcome = await this.#measure(groupId, query);
     const group = this.#groups.view(groupId)?.group;
-    return (group && refuseIfLost({ group, context: this.#options })) ?? outcome;
+    const { behaviour, settings } = this.#options;
+    const context = { behaviour, settings: settings.group(groupId) };
+    return (group && refuseIfUnsafe({ group, context })) ?? outcome;
   }
 
   async #measure(groupId: string, query: ProgressQuery): Promise<DrainOutcome> {

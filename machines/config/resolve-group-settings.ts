@@ -19,6 +19,7 @@ import {
   HEARTBEAT_INTERVAL,
   INITIAL_REBALANCE_DELAY,
   LOAD_WINDOW,
+  MOVABLE_STORES,
   NUM_STANDBY_REPLICAS,
   NUM_WARMUP_REPLICAS,
   type NumericGroupConfig,
@@ -78,6 +79,7 @@ export function resolveGroupSettings(
   }
   const silenced = parseList(overrides.get(SILENCED_CAUSES) ?? '');
   const silencedCauses = SILENCEABLE_CAUSES.filter((cause) => silenced.includes(cause));
+  const movableStores = parseList(overrides.get(MOVABLE_STORES) ?? '');
   const limitsDrains = broker.numWarmupReplicasExplicit || overrides.has(NUM_WARMUP_REPLICAS);
   return {
     sessionTimeoutMs,
@@ -97,6 +99,7 @@ export function resolveGroupSettings(
     assignmentIntervalMs: Number(resolveNumber(ASSIGNMENT_INTERVAL, broker.assignmentIntervalMs)),
     loadWindowMs: resolveLoadWindow(overrides, warn),
     ...(silencedCauses.length > 0 && { silencedCauses }),
+    ...(movableStores.length > 0 && { movableStores }),
     rackAwareAssignmentTags: resolveTags(broker, overrides, warn),
     ...resolveAssignor(broker, overrides, warn),
   };

@@ -28,6 +28,7 @@ export const RACK_AWARE_TAGS = 'streams.rack.aware.assignment.tags';
 export const ACCEPTABLE_RECOVERY_LAG = 'streams.acceptable.recovery.lag';
 export const ASSIGNOR_NAME = 'streams.assignor.name';
 export const LOAD_WINDOW = 'streams.load.window.ms';
+export const MOVABLE_STORES = 'streams.movable.stores';
 export const SILENCED_CAUSES = 'streams.diagnosis.silenced.causes';
 
 /** A shorter window would follow bursts, and is more likely a value in seconds. */
@@ -144,6 +145,14 @@ export const streamsGroupConfigs: readonly GroupConfig[] = [
     brokerConfig: LOAD_WINDOW,
     brokerValue: () => '0',
     check: checkLoadWindow,
+    listedOnlyWhenSet: true,
+  },
+  {
+    name: MOVABLE_STORES,
+    type: 'list',
+    brokerConfig: MOVABLE_STORES,
+    brokerValue: () => '',
+    check: checkDistinctList,
     listedOnlyWhenSet: true,
   },
   {

@@ -19,6 +19,11 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import {
+  describeUnmovableStores,
+  type UnmovableStoresText,
+  unmovableStores,
+} from '../state/reported-stores.ts';
 import { describeMarkedLoss } from '../topology/lost-topics.ts';
 import { unmarkProcesses } from './marks.ts';
 import { isStateful } from './progress.ts';
@@ -51,7 +56,7 @@ export function decideDrain(
     const running = processIds.filter((id) => !membersOf(id).every(hasTemporarilyLeft));
     const added = running.filter((id) => !membersOf(id).some(isAccepted));
     const refusal =
-      refuseIfLost(builder) ??
+      refuseIfUnsafe(builder) ??
       (added.length > 0 ? findRefusal(builder) : undefined) ??
       refuseIfShared(builder, added.map(membersOf)) ??
       (running.length > 0 ? refuseIfLast(builder, new Set([...marked, ...added])) : undefined);
@@ -128,11 +133,30 @@ function decideForProcesses(
   return respond({ kind: 'accepted', processIds, ...(isProtected && { isProtected }) });
 }
 
-/** The process's disk may hold the only copy of a lost changelog's state, so nothing may call it safe. */
-export function refuseIfLost(view: {
+type GroupView = {
   readonly group: Group;
-  readonly context: Pick<DecisionContext, 'behaviour'>;
-}): DrainRefusal | undefined {
+  readonly context: Pick<DecisionContext, 'behaviour' | 'settings'>;
+};
+
+/** Returns a refusal that also applies to a drain under way, because nothing may call it safe. */
+export function refuseIfUnsafe(view: GroupView): DrainRefusal | undefined {
+  return refuseIfLost(view) ?? refuseIfUnmovable(view);
+}
+
+function refuseIfUnmovable({ group, context }: GroupView): DrainRefusal | undefined {
+  const { behaviour, settings } = context;
+  if (!behaviour.drains) return undefined;
+  const text = describeUnmovableStores(group.groupId, unmovableStores(group, settings), settings);
+  return text && unmovableStoreRefusal(group.groupId, text);
+}
+
+export function unmovableStoreRefusal(groupId: string, text: UnmovableStoresText): DrainRefusal {
+  const message = `Cannot drain a process of group "${groupId}": ${text.cause}. ${text.remedy}`;
+  return { kind: 'refused', reason: 'unmovableStore', message };
+}
+
+/** The process's disk may hold the only copy of a lost changelog's state. */
+function refuseIfLost(view: GroupView): DrainRefusal | undefined {
   const loss = describeMarkedLoss(view.group, view.context.behaviour);
   if (loss === undefined) return undefined;
   return refuse(

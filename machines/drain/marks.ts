@@ -1,4 +1,4 @@
-/** Ends drains without a request: on a restart, on expiry, and when a loaded mark is outdated. */
+/** Ends drains without a request: on a restart, on expiry, for an unmovable store, and when a loaded mark is outdated. */
 
 import {
   admitThread,
@@ -18,6 +18,7 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses, markedProcesses } from '../state/draining.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
+import { hasUnmovableStore } from '../state/reported-stores.ts';
 
 /**
  * Updates the marks for a member's heartbeat, after its metadata has been written.
@@ -33,6 +34,10 @@ export function updateDrainMarks(
   const { group, original, context } = builder;
   const markCount = original?.group?.drainMarks.size ?? 0;
   if (markCount + group.drainDepartures.size === 0) return undefined;
+  if (markCount > 0 && hasUnmovableStore(group, context.settings)) {
+    unmarkProcesses(builder, markedProcesses(group));
+    return 'A drain ended because a store cannot be moved';
+  }
   const { memberId } = stored;
   const member = builder.member(memberId);
   const { processId } = member;

@@ -24,6 +24,7 @@ import { NO_TASKS, ROLES, type Role, type TaskList } from '../model/tasks.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import { drainingProcesses, markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { hasUnmovableStore } from '../state/reported-stores.ts';
 import { describeMarkedLoss } from '../topology/lost-topics.ts';
 import { latestRefinement } from '../warmup/cached-refinement.ts';
 import { withObstacle } from './obstacle.ts';
@@ -71,7 +72,9 @@ export function* computeDrainProgress(
       .find((atMs) => atMs !== undefined);
     const idle = { processId, memberIds, expiresAtMs, awaitsAssignment: false, tasks: [] };
     if (members.every(hasTemporarilyLeft)) return { ...idle, state: 'left' };
-    if (expiresAtMs === undefined) return { ...idle, state: 'notDraining' };
+    // The group's next heartbeat ends a drain that an unmovable store forbids.
+    if (expiresAtMs === undefined || hasUnmovableStore(group, settings))
+      return { ...idle, state: 'notDraining' };
     if (hasLostTopic) return { ...idle, state: 'suspended', hasLostTopic };
     if (!draining.has(processId)) return { ...idle, state: 'suspended' };
     const awaitsAssignment = group.assignmentEpoch < group.groupEpoch;

@@ -52,6 +52,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
     targetTaskCount: group.targetTaskCount,
     stableMembersByEpoch: group.stableMembersByEpoch,
     membersByTopologyEpoch: group.membersByTopologyEpoch,
+    reportCounts: group.reportCounts,
     state: group.state,
   };
   if (group.migration !== undefined) copy.migration = group.migration;

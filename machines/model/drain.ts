@@ -64,6 +64,7 @@ export type DrainRefusal = {
     | 'sharedProcessId'
     | 'migration'
     | 'lostTopic'
+    | 'unmovableStore'
     | 'noWarmups'
     | 'noOffsets';
   /** Says what is wrong and what to do. It may quote a client's text. */

@@ -49,6 +49,7 @@ export function newGroup(groupId: string): Group {
     targetTaskCount: 0,
     stableMembersByEpoch: PersistentMap.empty(),
     membersByTopologyEpoch: PersistentMap.empty(),
+    reportCounts: PersistentMap.empty(),
     state: 'Empty',
   };
 }

@@ -66,6 +66,11 @@ export type Group = {
   readonly stableMembersByEpoch: PersistentMap<number>;
   /** The number of members at each topology epoch, keyed by the epoch as a string. */
   readonly membersByTopologyEpoch: PersistentMap<number>;
+  /**
+   * The number of members that report each processing guarantee, and each store under the key
+   * `kind:name`. Read it through `reported-stores.ts`.
+   */
+  readonly reportCounts: PersistentMap<number>;
   /** Derived after every record and never set directly. */
   readonly state: GroupState;
   /** Present from the arrival of the first classic member until the group is empty. */

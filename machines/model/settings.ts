@@ -24,6 +24,8 @@ export type GroupSettings = {
   readonly loadWindowMs: number;
   /** Absent if there are none. They affect only the diagnosis. */
   readonly silencedCauses?: readonly SilenceableCause[];
+  /** The stores that may move although the library reports them. Absent if there are none. */
+  readonly movableStores?: readonly string[];
   /** In order of priority. */
   readonly rackAwareAssignmentTags: readonly string[];
   /** The selected assignor, or the first registered one. `assignorInUse` makes the final choice. */

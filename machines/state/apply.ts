@@ -22,6 +22,7 @@ import type {
   TargetMetadataRecord,
   TargetValueRecord,
 } from './records.ts';
+import { updateReportCounts } from './reported-stores.ts';
 
 /** The value of an epoch after a tombstone has deleted the record that held it. */
 const DELETED_EPOCH = -1;
@@ -200,6 +201,7 @@ function withMember(group: Group, member: Member): Group {
       1,
     ),
     membersByTopologyEpoch: updateTopologyEpochs(group.membersByTopologyEpoch, before, member),
+    reportCounts: updateReportCounts(group.reportCounts, before, member),
   });
 }
 
@@ -221,6 +223,7 @@ function withoutMember(group: Group, member: Member): Group {
     targetTaskCount,
     stableMembersByEpoch: adjustStableCount(group.stableMembersByEpoch, member, -1),
     membersByTopologyEpoch: adjustCount(group.membersByTopologyEpoch, member.topologyEpoch, -1),
+    reportCounts: updateReportCounts(group.reportCounts, member, undefined),
   });
 }
 

@@ -73,6 +73,7 @@ const STATUSES: Readonly<Record<DrainRefusal['reason'], number>> = {
   sharedProcessId: 409,
   migration: 409,
   lostTopic: 409,
+  unmovableStore: 409,
   noWarmups: 409,
   noOffsets: 409,
 };

@@ -11,6 +11,7 @@ export const HTTP_ERROR_CODES = [
   'noWarmups',
   'noOffsets',
   'lostTopic',
+  'unmovableStore',
   'suspended',
   'notDraining',
   'migration',

@@ -1,6 +1,7 @@
 import {
   ASSIGNOR_NAME,
   LOAD_WINDOW,
+  MOVABLE_STORES,
   SILENCED_CAUSES,
   STANDBY_REQUIRED,
   streamsGroupConfigs,
@@ -147,6 +148,8 @@ const INVALID_VALUE = ',';
 const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
   [STANDBY_REQUIRED]: '; the default is true. See [Standbys](../failures.md#standbys).',
   [LOAD_WINDOW]: '; the default is 0. See [Balancing by load](assignors.md#balancing-by-load).',
+  [MOVABLE_STORES]:
+    "; none by default. These stores, which lack a changelog or are none of Kafka's, may be drained and warmed up.",
   [SILENCED_CAUSES]: '; none by default. See [Doubtful cases](diagnosis.md#doubtful-cases).',
   [ASSIGNOR_NAME]:
     ', or a name from `assignors.modules`; see [Assignors](assignors.md) for the default and how to choose',

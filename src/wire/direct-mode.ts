@@ -12,6 +12,7 @@ const TAG = 10_000;
 const DRAIN_TAG = 9_999;
 const HOLDS_IDENTITY_TAG = 9_998;
 const THROUGH_GATEWAY_TAG = 9_997;
+const MOVABLE_STORES_TAG = 9_996;
 const LENGTH_BYTES = 4;
 /** A request's field has a tag of two bytes, the size 1 and the value 1. */
 const FLAG_BYTES = 4;
@@ -60,8 +61,8 @@ export function readDirectFields(frame: Buffer): DirectFields | undefined {
 }
 
 /**
- * Adds a loan and the result of a drain to a heartbeat response that has a length prefix and no
- * tagged fields.
+ * Adds a loan, the result of a drain and the group's movable stores to a heartbeat response that has
+ * a length prefix and no tagged fields.
  *
  * @param identity `keep` lets the member keep the identity that it has.
  */
@@ -69,8 +70,11 @@ export function withHeartbeatFields(
   response: Buffer,
   identity: LentIdentity | 'keep' | undefined,
   drain?: DrainResult,
+  movableStores?: readonly string[],
 ): Buffer {
   const fields: Field[] = [];
+  if (movableStores)
+    fields.push([MOVABLE_STORES_TAG, (writer) => writer.raw(Buffer.from(movableStores.join(',')))]);
   if (drain) fields.push([DRAIN_TAG, (writer) => writeDrainResult(writer, drain)]);
   if (identity) fields.push([TAG, (writer) => writeIdentity(writer, identity)]);
   return withFields(response, fields);

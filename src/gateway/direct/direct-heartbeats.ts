@@ -13,6 +13,7 @@ import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { replyWithError } from '../../server/reply-with-error.ts';
 import {
+  type DrainResult,
   type LentIdentity,
   readDirectFields,
   withHeartbeatFields,
@@ -36,7 +37,9 @@ export type DirectHeartbeatsDependencies = {
   readonly drainRequests: Pick<DrainRequests, 'answer'>;
   /** The partition locks that `OffsetCommits` holds while a commit is in flight. */
   readonly locks: KeyedLocks;
-  readonly settings: { group(groupId: string): Pick<GroupSettings, 'sessionTimeoutMs'> };
+  readonly settings: {
+    group(groupId: string): Pick<GroupSettings, 'sessionTimeoutMs' | 'movableStores'>;
+  };
   readonly config: Pick<Config, 'behaviour'>;
   readonly clock: Clock;
 };
@@ -48,7 +51,7 @@ const CONFLICT_TEXT = 'Another group has taken this group id in the upstream clu
 
 /**
  * Adds direct mode to the StreamsGroupHeartbeat handler: it lends the placeholder's identity, answers
- * a request for a drain, and holds back a response that grants an active task while a commit of its
+ * a request for a drain, names the movable stores, and holds back a response that grants an active task while a commit of its
  * previous owner can still be accepted. The new owner would otherwise restore its state before that
  * commit.
  */
@@ -78,7 +81,10 @@ async function complete(
 ): Promise<HandlerResult> {
   const { groupId, memberId, memberEpoch } = readMemberFields(request);
   const response = heartbeatResponseBody(request, result);
-  if (response.errorCode !== ERROR_CODES.NONE || response.memberEpoch <= JOIN_EPOCH) return result;
+  if (response.errorCode !== ERROR_CODES.NONE) return result;
+  const movableStores = direct && deps.settings.group(groupId).movableStores;
+  if (response.memberEpoch <= JOIN_EPOCH)
+    return withFields(result, undefined, undefined, movableStores);
   deps.loans.heard(groupId, memberId, direct);
   // This wait comes first, so that the fence and the loan are current when the response is sent.
   const drain =
@@ -105,7 +111,17 @@ async function complete(
     }
   }
   const loan = direct && loanFor(deps.loans, request, response, direct);
-  return loan || drain ? withHeartbeatFields(Buffer.concat([result].flat()), loan, drain) : result;
+  return withFields(result, loan, drain, movableStores);
+}
+
+function withFields(
+  result: Exclude<HandlerResult, string>,
+  loan: LentIdentity | 'keep' | undefined,
+  drain: DrainResult | undefined,
+  movableStores: readonly string[] | undefined,
+): HandlerResult {
+  if (!loan && !drain && !movableStores) return result;
+  return withHeartbeatFields(Buffer.concat([result].flat()), loan, drain, movableStores);
 }
 
 /** A member may keep any identity, because the broker rejects one that has been replaced. */

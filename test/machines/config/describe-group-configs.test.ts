@@ -16,6 +16,7 @@ describe('describeGroupConfigs()', () => {
     'streams.diagnosis.silenced.causes',
     'streams.disconnect.timeout.ms',
     'streams.load.window.ms',
+    'streams.movable.stores',
     'streams.num.warmup.replicas',
     'streams.takeover.standby.required',
     'streams.takeover.timeout.ms',
@@ -37,9 +38,9 @@ describe('describeGroupConfigs()', () => {
     });
   }
 
-  it('lists all configs by name, but omits nine unset ones in the kafka profile', () => {
+  it('lists all configs by name, but omits ten unset ones in the kafka profile', () => {
     const all = [...groupConfigs.keys()].sort();
-    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(16);
+    expect(all.filter((name) => name.startsWith('streams.'))).to.have.length(17);
     const namesOf = (...[overrides, names, behaviour]: Parameters<typeof describeConfigs>) =>
       describeConfigs(overrides, names, behaviour).map((row) => row.name);
     expect(namesOf({}, null)).to.deep.equal(all);

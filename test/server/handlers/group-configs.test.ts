@@ -108,6 +108,17 @@ const EXPECTED_CONFIGS: ReadonlyMap<string, Row> = new Map([
     },
   ],
   [
+    'streams.movable.stores',
+    {
+      type: 'list',
+      defaultValue: '',
+      good: ['', 'cache', 'cache,counts'],
+      bad: ['cache,', 'cache,cache'],
+      allowed: 'a comma-separated list of unique, non-empty names',
+      brokerConfig: 'streams.movable.stores',
+    },
+  ],
+  [
     'streams.diagnosis.silenced.causes',
     {
       type: 'list',

@@ -16,6 +16,7 @@ export function plainGroup(group: Group | undefined): unknown {
     offTarget: plainMap(group.offTarget),
     stableMembersByEpoch: plainMap(group.stableMembersByEpoch),
     membersByTopologyEpoch: plainMap(group.membersByTopologyEpoch),
+    reportCounts: plainMap(group.reportCounts),
     holders: plainHolders(group.holders),
   };
 }

@@ -1,0 +1,161 @@
+/**
+ * Reads what the Java library reports about an application in the client tags of each join, and
+ * derives the stores that restrict how a group's tasks may move. See docs/internals/formats.md.
+ *
+ * For example, a member with the tags `headgate.store.counts=unlogged` and
+ * `headgate.store.cache=unlogged` reports two stores. If `streams.movable.stores` is `cache`, only
+ * `counts` is unmovable. Any member's report counts for its group.
+ */
+
+import { MOVABLE_STORES } from '../config/streams-group-configs.ts';
+import { quoteForShell } from '../lib/quote-for-shell.ts';
+import { truncateList } from '../lib/truncate-list.ts';
+import type { Group } from '../model/group.ts';
+import { byCodeUnits } from '../model/ids.ts';
+import type { Member } from '../model/member.ts';
+import type { GroupSettings } from '../model/settings.ts';
+import type { KeyValue } from '../model/topology.ts';
+
+export const GUARANTEE_TAG = 'headgate.processing.guarantee';
+export const STORE_TAG_PREFIX = 'headgate.store.';
+
+const AT_LEAST_ONCE = 'at_least_once';
+const EXACTLY_ONCE = 'exactly_once_v2';
+
+/** The sorted names of stores, by kind. Members that disagree can put a name into both lists. */
+export type Stores = {
+  /** Kafka's persistent stores without a changelog. A move loses their contents. */
+  readonly unlogged: readonly string[];
+  /** Logged stores that are none of Kafka's. Instances may share their contents. */
+  readonly custom: readonly string[];
+};
+
+type Reporter = Pick<Member, 'clientTags'>;
+type Reports = Pick<Group, 'reportCounts'>;
+type Movable = Pick<GroupSettings, 'movableStores'>;
+
+const NO_STORES: Stores = { unlogged: [], custom: [] };
+const NO_TAGS: readonly KeyValue[] = [];
+
+const cache = new WeakMap<Group['reportCounts'], Movable & { readonly stores: Stores }>();
+
+/** Whether the member reports its stores. One with the library of release 0.9.2 does not. */
+export function reportsStores({ clientTags }: Reporter): boolean {
+  return clientTags.some((tag) => tag.key === GUARANTEE_TAG && reportKey(tag) !== undefined);
+}
+
+/** Whether any member reports its stores. */
+export function hasStoreReports({ reportCounts }: Reports): boolean {
+  return reportCounts.has(AT_LEAST_ONCE) || reportCounts.has(EXACTLY_ONCE);
+}
+
+/** Whether a member reports exactly-once, and none reports at-least-once. */
+export function reportsExactlyOnce({ reportCounts }: Reports): boolean {
+  return reportCounts.has(EXACTLY_ONCE) && !reportCounts.has(AT_LEAST_ONCE);
+}
+
+/** Returns the stores that any member reports, including those that are listed as movable. */
+export function reportedStores({ reportCounts }: Reports): Stores {
+  const keys = [...reportCounts.keys()].sort(byCodeUnits);
+  const namesOf = (kind: keyof Stores): readonly string[] =>
+    keys.filter((key) => key.startsWith(`${kind}:`)).map((key) => key.slice(kind.length + 1));
+  return { unlogged: namesOf('unlogged'), custom: namesOf('custom') };
+}
+
+/** Returns the reported stores that are not listed as movable. The result is cached for heartbeats. */
+export function unmovableStores(group: Reports, { movableStores }: Movable): Stores {
+  const { reportCounts } = group;
+  if (reportCounts.size === 0) return NO_STORES;
+  const cached = cache.get(reportCounts);
+  if (cached !== undefined && cached.movableStores === movableStores) return cached.stores;
+  const listed = new Set(movableStores);
+  const { unlogged, custom } = reportedStores(group);
+  const stores = {
+    unlogged: unlogged.filter((name) => !listed.has(name)),
+    custom: custom.filter((name) => !listed.has(name)),
+  };
+  cache.set(reportCounts, { ...(movableStores && { movableStores }), stores });
+  return stores;
+}
+
+/** Whether the group has an unmovable store of either kind, so that it cannot be drained. */
+export function hasUnmovableStore(group: Reports, settings: Movable): boolean {
+  const { unlogged, custom } = unmovableStores(group, settings);
+  return unlogged.length + custom.length > 0;
+}
+
+export type UnmovableStoresText = {
+  /** A clause about the group, without a capital or a full stop. */
+  readonly cause: string;
+  /** A sentence that ends with `command`. It has no full stop, which would be pasted with it. */
+  readonly remedy: string;
+  /** Lists the stores as movable, together with those that are listed already. */
+  readonly command: string;
+};
+
+/** Says why a group with these unmovable stores cannot be drained. Undefined if there are none. */
+export function describeUnmovableStores(
+  groupId: string,
+  { unlogged, custom }: Stores,
+  { movableStores = [] }: Movable,
+): UnmovableStoresText | undefined {
+  const causes: string[] = [];
+  const conditions: string[] = [];
+  if (unlogged.length > 0) {
+    const [verb, object] = unlogged.length === 1 ? ['has', 'it'] : ['have', 'them'];
+    causes.push(`${storesText(unlogged)} ${verb} no changelog, so a move would lose ${object}`);
+    conditions.push('such a store may be lost');
+  }
+  if (custom.length > 0) {
+    const [verb, object] = custom.length === 1 ? ['is', 'it'] : ['are', 'them'];
+    causes.push(
+      `${storesText(custom)} ${verb} none of Kafka's, so a warm-up would corrupt ${object} if instances share a database`,
+    );
+    conditions.push('each instance has its own copy of a custom store');
+  }
+  if (causes.length === 0) return undefined;
+  const names = new Set([...movableStores, ...unlogged, ...custom]);
+  const setting = quoteForShell(`${MOVABLE_STORES}=${[...names].join(',')}`);
+  const command = `headgate groups config ${quoteForShell(groupId)} --set ${setting}`;
+  const remedy = `If ${conditions.join(' and ')}, allow drains with: ${command}`;
+  return { cause: causes.join(', and '), remedy, command };
+}
+
+/** Updates `Group.reportCounts` for a member that joins, changes or goes. */
+export function updateReportCounts(
+  counts: Group['reportCounts'],
+  before: Reporter | undefined,
+  after: Reporter | undefined,
+): Group['reportCounts'] {
+  if (before?.clientTags === after?.clientTags) return counts;
+  const added = adjustCounts(counts, after?.clientTags ?? NO_TAGS, 1);
+  return adjustCounts(added, before?.clientTags ?? NO_TAGS, -1);
+}
+
+function adjustCounts(
+  counts: Group['reportCounts'],
+  tags: readonly KeyValue[],
+  delta: 1 | -1,
+): Group['reportCounts'] {
+  let adjusted = counts;
+  for (const tag of tags) {
+    const key = reportKey(tag);
+    if (key === undefined) continue;
+    const count = (adjusted.get(key) ?? 0) + delta;
+    adjusted = count === 0 ? adjusted.delete(key) : adjusted.set(key, count);
+  }
+  return adjusted;
+}
+
+/** Returns undefined for any other tag, and for a value that only a later library may send. */
+function reportKey({ key, value }: KeyValue): string | undefined {
+  if (key === GUARANTEE_TAG)
+    return value === AT_LEAST_ONCE || value === EXACTLY_ONCE ? value : undefined;
+  const isStore = key.startsWith(STORE_TAG_PREFIX) && (value === 'unlogged' || value === 'custom');
+  return isStore ? `${value}:${key.slice(STORE_TAG_PREFIX.length)}` : undefined;
+}
+
+function storesText(names: readonly string[]): string {
+  const quoted = truncateList(names.map((name) => `"${name}"`));
+  return `its ${names.length === 1 ? 'store' : 'stores'} ${quoted}`;
+}
