@@ -59,7 +59,7 @@ spec:
                 client.tag.node=$(NODE_IP)
                 state.dir=/var/lib/streams/state
                 # An old copy would bring deleted rows back. In return, a kill after six hours deletes the
-                # state, including any store without a changelog. See docs/examples/deployment/README.md#old-volumes.
+                # state, including any store without a changelog. See docs/stores.md#without-the-library.
                 state.cleanup.dir.max.age.ms=21600000
                 bootstrap.servers=headgate:9092
                 group.protocol=streams
