@@ -65,7 +65,7 @@ ports:
 
 # The Service of the client ports.
 service:
-  # ClusterIP or LoadBalancer. The latter needs advertised.host in `settings`.
+  # ClusterIP, or LoadBalancer for clients outside the cluster, which needs advertised.host in `settings`.
   type: ClusterIP
   # On most clouds, a load balancer is public unless an annotation makes it internal.
   # By default, the AWS Load Balancer Controller checks each port itself, so its readiness gates
@@ -108,6 +108,7 @@ commonLabels: {}
 podLabels: {}
 podAnnotations: {}
 
+# By default, Kubernetes spreads the pods over hosts and zones.
 nodeSelector: {}
 tolerations: []
 affinity: {}
@@ -118,12 +119,14 @@ podSecurityContext: {}
 # These fields replace the chart's, which meet the "restricted" standard.
 securityContext: {}
 
-# Entries for the container's env and volumeMounts, and for the pod's volumes.
+# Entries for the container's env and volumeMounts, and for the pod's volumes, as for NODE_OPTIONS or a
+# folder with a custom assignor.
 extraEnv: []
 extraVolumeMounts: []
 extraVolumes: []
 # Containers beside Headgate's, such as one that renews a token. securityContext does not apply to them.
 extraContainers: []
 
-# NAME, which defaults to the release's name, followed by "-headgate" unless it contains that word.
+# NAME, the name of the objects and the pods' label `app`. It defaults to the release's name, followed by
+# "-headgate" unless it contains that word.
 fullnameOverride: ""
