@@ -73,6 +73,7 @@ export const EXCEPTIONS = {
   warmupTimeout: ofPromise(4, 'a wait exceeds `warmup.wait.max.ms`'),
   warmupsDisabled: ofPromise(4, 'warm-ups are disabled'),
   clientWithoutOffsets: ofPromise(4, 'clients before 4.4'),
+  unloggedStore: ofPromise(4, 'a store without a changelog starts empty'),
   receiverFailed: ofPromise(4, 'a receiver that fails after its last heartbeat'),
   grantedTaskFellBehind: ofPromise(4, 'a granted task can fall behind again'),
   receiverBeganToDrain: gapWithoutAction(4, 'the receiver begins to drain too'),
@@ -107,6 +108,7 @@ export const EXCEPTIONS = {
 
   lateWrite: knownGap([], 'its last writes reach the brokers after those of the next owner'),
   resultLostInCrash: knownGap([], 'an at-least-once instance is killed'),
+  staleCopy: knownGap([], 'an instance returns with a stale copy'),
 
   loadingCoordinator: {
     ...ofPromise(11, 'while its coordinator is loading'),
