@@ -19,7 +19,7 @@ type Line = {
   readonly at?: number;
 };
 
-/** Runs the commands of `test/oracle/src/LoadClient.java`. */
+/** Runs the commands of `test/oracle/src/LoadClient.java`, or those of `RowsClient.java`. */
 export class LoadClient extends JavaProgram<Line> {
   #lastCallId = 0;
 
@@ -30,12 +30,9 @@ export class LoadClient extends JavaProgram<Line> {
     jvmOptions?: readonly string[],
     version = KAFKA_VERSION,
     jars: readonly string[] = [],
+    name: 'LoadClient' | 'RowsClient' = 'LoadClient',
   ) {
-    super(
-      { name: 'LoadClient', version, jvmOptions, jars },
-      bootstrap,
-      ...(clientConfig ? [clientConfig] : []),
-    );
+    super({ name, version, jvmOptions, jars }, bootstrap, ...(clientConfig ? [clientConfig] : []));
   }
 
   async call(op: string, fields: object): Promise<unknown> {

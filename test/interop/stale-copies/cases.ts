@@ -1,0 +1,206 @@
+/** What direct mode must make of each scenario, with the library's default settings. */
+
+import {
+  type Case,
+  expectRestored,
+  expectRows,
+  expectVerdicts,
+  foldersSetAside,
+  isContinued,
+  isDiscarded,
+  isSetAside,
+  rowsIn,
+  staysStale,
+} from './expectations.ts';
+import type { Variant } from './rows-application.ts';
+import {
+  compactionWithinRetention,
+  DELETED,
+  deleteChangelogs,
+  KEPT,
+  killedInstance,
+  longAbsence,
+  longFullStop,
+  oldReplica,
+  oldVolume,
+  recreatedChangelog,
+  returnToCopy,
+} from './scenarios.ts';
+
+export const EXACTLY_ONCE: Variant = { guarantee: 'exactly_once_v2' };
+const EVERY_KIND: Variant = { stores: ['plain', 'window', 'session', 'versioned'] };
+const GLOBAL: Variant = { stores: ['global'] };
+const TABLE: Variant = { stores: ['table'] };
+
+/** Returns a case for other stores or settings. */
+function vary(base: Case, suffix: string, subject: string, variant: Variant): Case {
+  return { ...base, name: `${base.name}-${suffix}`, title: `${base.title}, ${subject}`, variant };
+}
+
+export const OLD_VOLUME: Case = {
+  name: 'old-volume',
+  title: 'discards a copy that has missed expired tombstones',
+  scenario: oldVolume,
+  expectation: isDiscarded,
+};
+export const OLD_GLOBAL_TABLE = vary(OLD_VOLUME, 'global', 'of a global table', GLOBAL);
+export const OLD_TABLE = vary(
+  OLD_VOLUME,
+  'table',
+  'of a table whose source is its changelog',
+  TABLE,
+);
+/** Each kind is alone in its task, because one stale store discards all of them. */
+export const OLD_KINDS: readonly Case[] = (['window', 'session', 'versioned'] as const).map(
+  (store) => vary(OLD_VOLUME, store, `of a ${store} store`, { stores: [store] }),
+);
+export const OLD_EVERY_KIND = vary(OLD_VOLUME, 'kinds', 'of every kind of store', EVERY_KIND);
+export const OLD_THREADS = vary(OLD_VOLUME, 'threads', 'with three threads', {
+  partitions: 6,
+  config: { 'num.stream.threads': 3 },
+});
+export const ONE_OF_TWO = vary(OLD_VOLUME, 'two', 'with the other store of its task', {
+  stores: ['plain', 'patient'],
+});
+export const OLD_STANDBY: Case = {
+  ...vary(OLD_VOLUME, 'standby', 'in a standby', {
+    partitions: 1,
+    groupConfig: { 'streams.num.standby.replicas': 1, 'streams.acceptable.recovery.lag': 0 },
+  }),
+  scenario: oldReplica,
+};
+export const OLD_WARMUP: Case = {
+  ...vary(OLD_VOLUME, 'warmup', 'in a warm-up', {
+    groupConfig: { 'streams.acceptable.recovery.lag': 0 },
+  }),
+  scenario: oldReplica,
+};
+
+export const KILLED: Case = {
+  name: 'killed',
+  title: 'discards a copy that SIGKILL has set back behind expired tombstones',
+  scenario: killedInstance,
+  expectation: isDiscarded,
+};
+/** Under exactly-once, Kafka Streams may wipe the task before the library sees it. */
+export const KILLED_EXACTLY_ONCE: Case = {
+  ...KILLED,
+  expectation: (app, outcome) => expectRestored(app, outcome),
+  variant: EXACTLY_ONCE,
+};
+export const KILLED_GLOBAL_TABLE = vary(KILLED, 'global', 'of a global table', GLOBAL);
+
+export const LONGER_CHANGELOG: Case = {
+  name: 'longer',
+  title: 'sets a copy aside after a reset, when the new changelog is longer',
+  scenario: recreatedChangelog('reset', 600),
+  expectation: isSetAside,
+};
+export const SHORTER_CHANGELOG: Case = {
+  name: 'shorter',
+  title: 'sets a copy aside after an accepted loss, when the new changelog is shorter',
+  scenario: recreatedChangelog('accept-loss', 20),
+  expectation: isSetAside,
+};
+export const EMPTY_CHANGELOG: Case = {
+  name: 'empty',
+  title: 'sets a copy aside after an accepted loss, when the new changelog is empty',
+  scenario: recreatedChangelog('accept-loss', 0),
+  expectation: isSetAside,
+};
+export const RECREATED_GLOBAL_TABLE: Case = {
+  name: 'recreated-global',
+  title: 'sets a global table aside whose topic was created again',
+  scenario: recreatedChangelog('accept-loss', 600),
+  expectation: isSetAside,
+  variant: GLOBAL,
+};
+export const RECREATED_TWICE: Case = {
+  name: 'twice',
+  title: 'keeps the copy that is set aside when the changelog is created a third time',
+  async scenario(app) {
+    await isSetAside(app, await SHORTER_CHANGELOG.scenario(app));
+    const folders = foldersSetAside(app);
+    await deleteChangelogs(app, 'accept-loss');
+    const outcome = await returnToCopy(app);
+    expectRows(await rowsIn(app, folders), { ...KEPT, ...DELETED }, 'the first copy');
+    return outcome;
+  },
+  expectation: (app, outcome) => expectRestored(app, outcome),
+};
+
+export const FULL_STOP: Case = {
+  name: 'full-stop',
+  title: 'restores nothing after a long full stop',
+  scenario: longFullStop,
+  expectation: isContinued,
+};
+export const ABSENCE: Case = {
+  name: 'absence',
+  title: 'restores only the new records after a long absence without compaction',
+  scenario: longAbsence,
+  expectation: isContinued,
+};
+export const COMPACTED: Case = {
+  name: 'compacted',
+  title: 'restores only the new records after a compaction within the retention',
+  scenario: compactionWithinRetention,
+  expectation: isContinued,
+};
+export const HARMLESS: readonly Case[] = [FULL_STOP, ABSENCE, COMPACTED];
+export const HARMLESS_FOR_OTHER_STORES: readonly Case[] = [
+  ...[FULL_STOP, ABSENCE].map((base) => vary(base, 'kinds', 'of every kind of store', EVERY_KIND)),
+  ...HARMLESS.map((base) => vary(base, 'global', 'of a global table', GLOBAL)),
+  ...HARMLESS.map((base) => vary(base, 'table', 'of a table whose source is its changelog', TABLE)),
+];
+
+export const CUSTOM_STORE: Case = {
+  name: 'custom',
+  title: 'keeps a stale copy beside a custom store, and warns',
+  scenario: oldVolume,
+  expectation: staysStale('kept'),
+  variant: { stores: ['plain', 'custom'] },
+};
+export const EXPIRING_TABLE: Case = {
+  name: 'expiring-table',
+  title: "keeps a stale copy of a table whose topic's policy includes delete, and warns",
+  scenario: oldVolume,
+  expectation: staysStale('kept'),
+  variant: { ...TABLE, tableConfig: { 'cleanup.policy': 'compact,delete' } },
+};
+export const EXPIRING_GLOBAL_TABLE = vary(EXPIRING_TABLE, 'global', 'for a global table too', {
+  ...EXPIRING_TABLE.variant,
+  ...GLOBAL,
+});
+export const UNLOGGED_STORE: Case = {
+  name: 'unlogged',
+  title: 'discards a stale copy, but not the store without a changelog in its task',
+  scenario: oldVolume,
+  expectation(app, outcome) {
+    expectRestored(app, outcome, ['plain']);
+    expectRows(outcome.rows.unlogged, { ...outcome.expected, ...DELETED }, 'unlogged');
+    expectVerdicts(app, ['discarded']);
+  },
+  variant: { stores: ['plain', 'unlogged'] },
+};
+export const UNLOGGED_EXACTLY_ONCE: Case = {
+  ...UNLOGGED_STORE,
+  title: 'keeps a stale copy whose task has a store without a changelog, and warns',
+  expectation: staysStale('kept'),
+  variant: { ...UNLOGGED_STORE.variant, ...EXACTLY_ONCE },
+};
+export const MOVABLE_EXACTLY_ONCE: Case = {
+  name: 'movable',
+  title: 'discards a stale copy with its whole task, if the store without a changelog is movable',
+  scenario: oldVolume,
+  expectation(app, outcome) {
+    const ticks = Object.entries(outcome.expected).filter(([key]) => key.startsWith('tick'));
+    expectRestored(app, outcome, ['plain']);
+    expectRows(outcome.rows.unlogged, Object.fromEntries(ticks), 'unlogged');
+    expectVerdicts(app, ['discarded']);
+  },
+  variant: {
+    ...UNLOGGED_EXACTLY_ONCE.variant,
+    groupConfig: { 'streams.movable.stores': 'unlogged' },
+  },
+};
