@@ -19,6 +19,7 @@ import { problemOf } from '../machines/assignment/assignment-run.ts';
 import { decideExtendSession } from '../machines/heartbeat/extend-session.ts';
 import { decideHeartbeat } from '../machines/heartbeat/heartbeat.ts';
 import { requireGroup } from '../machines/membership/find-member.ts';
+import { isNewKindOfCommit } from '../machines/membership/late-writes.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
 import { ApiError, type ErrorName } from '../machines/model/errors.ts';
@@ -301,15 +302,23 @@ export class Router implements GroupCoordinator {
 
   async validateCommit(request: CommitRequest): Promise<CommitResponse> {
     const { topics, coordinator, behaviour, onCommit } = this.#options;
-    const response = await this.#queryGroup<CommitResponse>({
-      groupId: request.groupId,
+    const { groupId, memberId, transactional } = request;
+    const [response, isNewKind] = await this.#queryGroup<readonly [CommitResponse, boolean]>({
+      groupId,
       isolation: 'applied',
       cost: 'short',
-      read: (entry) => validateCommit(entry, request, topics.view(), coordinator, behaviour),
-      errorResponse: (error) => commitErrorResponse(request, error),
+      read: (entry) => [
+        validateCommit(entry, request, topics.view(), coordinator, behaviour),
+        isNewKindOfCommit(entry, request),
+      ],
+      errorResponse: (error) => [commitErrorResponse(request, error), false],
     });
-    if (response.topics[0]?.partitions[0]?.error === 'NONE')
-      onCommit?.(request.groupId, request.memberId);
+    if (response.topics[0]?.partitions[0]?.error !== 'NONE') return response;
+    onCommit?.(groupId, memberId);
+    if (isNewKind) {
+      const commit = { memberId, transactional };
+      this.#shardFor(groupId).notify({ kind: 'commitAccepted', groupId, commit });
+    }
     return response;
   }
 

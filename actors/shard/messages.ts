@@ -2,6 +2,7 @@
 
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import type { PersistentMap } from '../../machines/lib/persistent-map.ts';
+import type { AcceptedCommit } from '../../machines/membership/late-writes.ts';
 import type { ErrorName } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
 import type { SearchOutcome } from '../../machines/model/patterns.ts';
@@ -71,6 +72,7 @@ export type Message =
       readonly groupId: string;
       readonly closed: ClosedConnection;
     }
+  | { readonly kind: 'commitAccepted'; readonly groupId: string; readonly commit: AcceptedCommit }
   | { readonly kind: 'heartbeatReleased'; readonly groupId: string; readonly memberId: string }
   | { readonly kind: 'recordQuality'; readonly groupId: string; readonly update: QualityUpdate }
   | { readonly kind: 'searchFinished'; readonly groupId: string; readonly outcome: SearchOutcome }
@@ -124,6 +126,7 @@ export function costOf(message: Message): MessageCost {
     case 'query':
       return message.cost;
     case 'connectionClosed':
+    case 'commitAccepted':
     case 'heartbeatReleased':
     case 'recordQuality':
     case 'topicsChanged':

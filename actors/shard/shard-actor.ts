@@ -9,6 +9,7 @@ import type {
 import { decideLoadedMarks } from '../../machines/drain/marks.ts';
 import { decideExtendSession } from '../../machines/heartbeat/extend-session.ts';
 import { mayAwaitRun } from '../../machines/heartbeat/target.ts';
+import { type AcceptedCommit, recordKindOfCommit } from '../../machines/membership/late-writes.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
 import { ApiError } from '../../machines/model/errors.ts';
 import type { GroupEntry } from '../../machines/model/group.ts';
@@ -173,7 +174,10 @@ export class ShardActor implements Schedulable {
    * deletions until it has loaded, and ignores other changes.
    */
   notify(
-    message: Extract<Message, { kind: 'topicsChanged' | 'topicsDeleted' | 'connectionClosed' }>,
+    message: Extract<
+      Message,
+      { kind: 'topicsChanged' | 'topicsDeleted' | 'connectionClosed' | 'commitAccepted' }
+    >,
   ): void {
     if (this.state !== 'active' && message.kind === 'topicsDeleted') {
       this.#deletedBeforeLoad.add(message.topics);
@@ -338,6 +342,9 @@ export class ShardActor implements Schedulable {
         );
         return;
       }
+      case 'commitAccepted':
+        this.#recordKindOfCommit(message.groupId, message.commit);
+        return;
       case 'recordQuality':
         this.#recordQuality(message.groupId, message.update);
         return;
@@ -504,6 +511,13 @@ export class ShardActor implements Schedulable {
   #recordQuality(groupId: string, update: QualityUpdate): void {
     const entry = this.#log.get(groupId);
     const transient = recordQuality(entry, update);
+    if (entry !== undefined && transient !== undefined)
+      this.#log.put(copyEntry(entry, { transient }));
+  }
+
+  #recordKindOfCommit(groupId: string, commit: AcceptedCommit): void {
+    const entry = this.#log.get(groupId);
+    const transient = entry && recordKindOfCommit(entry, commit);
     if (entry !== undefined && transient !== undefined)
       this.#log.put(copyEntry(entry, { transient }));
   }

@@ -11,6 +11,8 @@ export type BrokerGroupSettings = {
   readonly sessionTimeoutMsMin: number;
   readonly sessionTimeoutMsMax: number;
   readonly disconnectTimeoutMs: number;
+  /** Whether `group.streams.disconnect.timeout.ms` was set explicitly. */
+  readonly disconnectTimeoutExplicit: boolean;
   readonly takeoverTimeoutMs: number;
   /** False in the `kafka` profile, which ignores the takeover timeout. */
   readonly allowsTakeovers: boolean;

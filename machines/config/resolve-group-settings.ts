@@ -81,9 +81,13 @@ export function resolveGroupSettings(
   const silencedCauses = SILENCEABLE_CAUSES.filter((cause) => silenced.includes(cause));
   const movableStores = parseList(overrides.get(MOVABLE_STORES) ?? '');
   const limitsDrains = broker.numWarmupReplicasExplicit || overrides.has(NUM_WARMUP_REPLICAS);
+  const isDisconnectTimeoutSet =
+    broker.disconnectTimeoutExplicit ||
+    parseInteger(overrides.get(DISCONNECT_TIMEOUT) ?? '') !== undefined;
   return {
     sessionTimeoutMs,
     disconnectTimeoutMs: Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs)),
+    ...(isDisconnectTimeoutSet && { isDisconnectTimeoutSet }),
     takeoverTimeoutMs:
       takeoverTimeoutMs && Math.max(takeoverTimeoutMs, INTERVALS.takeover * heartbeatIntervalMs),
     ...(takeoverTimeoutMs > 0 && isStandbyOptional && { isStandbyOptional }),

@@ -9,7 +9,11 @@
 
 import { isOverdue } from '../handover/receivers.ts';
 import { ownedTasks } from '../membership/owned.ts';
-import { findSupersededMembers, releaseCrashedHolder } from '../membership/predecessor.ts';
+import {
+  explainCrashedHolder,
+  findSupersededMembers,
+  releaseCrashedHolder,
+} from '../membership/predecessor.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import { LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
@@ -123,6 +127,7 @@ export function awaitStaticPredecessor(
     if (!asked.includes(connectionId)) {
       const successorConnectionIds = [...asked, connectionId].slice(-SUCCESSORS_MAX);
       builder.updateMemberTransient(holder.memberId, { successorConnectionIds });
+      if (asked.length === 0) explainCrashedHolder(builder, holder, processId);
     } else if (releaseCrashedHolder(builder, holder, processId)) return undefined;
   }
   const text = `Instance "${instanceId}" still belongs to the disconnected member "${holder.memberId}"`;

@@ -3,15 +3,14 @@
  * behind, which blocks its partitions until it times out. See docs/internals/gateway.md#transactions-of-removed-members.
  */
 
-import type { Member } from '../model/member.ts';
+import { holdsActiveTask, type Member } from '../model/member.ts';
 import { transactionalIdOf } from '../model/stream-thread.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasTemporarilyLeft } from './static-member.ts';
 
 /** Returns the transactional id that a member may be using. Only an active task starts a producer. */
 export function transactionalIdInUse(groupId: string, member: Member): string | undefined {
-  const hasActiveTask = member.assigned.active.length + member.pendingRevocation.active.length > 0;
-  return hasActiveTask ? transactionalIdOf(groupId, member) : undefined;
+  return holdsActiveTask(member) ? transactionalIdOf(groupId, member) : undefined;
 }
 
 /** Asks for the abort of the transaction of a member that is being removed as presumably dead. */

@@ -13,6 +13,7 @@ import type { Client, HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { abandonTransaction } from './abandoned-transaction.ts';
+import { findLateWriteRisk } from './late-writes.ts';
 import { removeMember } from './remove-member.ts';
 import { leaveTemporarily } from './static-member.ts';
 
@@ -81,7 +82,8 @@ function supersedeThread(builder: DecisionBuilder, successor: Member, client: Cl
 /**
  * Records the temporary leave that a static member did not send before it closed its connection, so that
  * its successor can replace it. One with another process id may be a duplicate beside a live holder,
- * which therefore has the disconnect timeout in which to reconnect.
+ * which therefore has the disconnect timeout in which to reconnect, or its session if its writes could
+ * arrive late.
  *
  * @returns Whether the instance id was released.
  */
@@ -96,6 +98,7 @@ export function releaseCrashedHolder(
     const timeoutMs = disconnectTimeoutOf(settings);
     const hasTimedOut = nowMs - endedAtMs >= timeoutMs + (ownDelayMs?.(timeoutMs) ?? 0);
     if (settings.disconnectTimeoutMs < 0 || !hasTimedOut) return false;
+    if (findLateWriteRisk([holder], builder) !== undefined) return false;
   }
   abandonTransaction(builder, holder);
   leaveTemporarily(builder, holder);
@@ -103,6 +106,21 @@ export function releaseCrashedHolder(
     `${holder.memberId} closed its connection without leaving, and instance ${holder.instanceId} has restarted`,
   );
   return true;
+}
+
+/** Journals why {@link releaseCrashedHolder} will wait beyond the disconnect timeout, if it will. */
+export function explainCrashedHolder(
+  builder: DecisionBuilder,
+  holder: Member,
+  successorProcessId: string | null,
+): void {
+  if (successorProcessId === holder.processId || builder.context.settings.disconnectTimeoutMs < 0)
+    return;
+  const risk = findLateWriteRisk([holder], builder);
+  if (risk === undefined) return;
+  builder.explain(
+    `Another process has the instance id of ${holder.memberId}, which has disconnected but stays, because ${risk}`,
+  );
 }
 
 /** Returns the members that the join of a Java thread would supersede. */
@@ -129,7 +147,8 @@ function mayPrecede(member: Member, successor: Pick<Member, 'memberId'>): boolea
 /**
  * The last run may have had threads whose numbers do not return, because it added or replaced some.
  * One that has closed its connection is removed after the disconnect timeout, but not before the new
- * run's other threads have had time to join.
+ * run's other threads have had time to join. A live process can start a new thread 1 too, so the thread
+ * keeps its session if its writes could arrive late.
  */
 function watchOtherThread(builder: DecisionBuilder, member: Member, successor: Member): void {
   const { settings } = builder.context;
@@ -141,6 +160,11 @@ function watchOtherThread(builder: DecisionBuilder, member: Member, successor: M
     !isClosedByClient(builder.transientOf(memberId))
   )
     return;
+  const risk = findLateWriteRisk([member], builder);
+  if (risk !== undefined) {
+    builder.explain(`${memberId} has disconnected but stays, because ${risk}`);
+    return;
+  }
   const [silenceMs, minDelayMs] = [disconnectTimeoutOf(settings), settings.heartbeatIntervalMs];
   builder.addEffect({ type: 'armPredecessor', memberId, silenceMs, minDelayMs });
 }

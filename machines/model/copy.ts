@@ -146,6 +146,7 @@ export function copyMemberTransient(
     successorConnectionIds: state.successorConnectionIds,
     hasRejoined: state.hasRejoined,
     libraryRoute: state.libraryRoute,
+    commitsInTransactions: state.commitsInTransactions,
     acknowledged: state.acknowledged,
     unacknowledgedSinceMs: state.unacknowledgedSinceMs,
     onShortInterval: state.onShortInterval,

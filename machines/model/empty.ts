@@ -95,6 +95,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   successorConnectionIds: undefined,
   hasRejoined: undefined,
   libraryRoute: undefined,
+  commitsInTransactions: undefined,
   acknowledged: true,
   unacknowledgedSinceMs: undefined,
   onShortInterval: false,

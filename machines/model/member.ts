@@ -58,3 +58,8 @@ export type MemberProtocol = 'classic' | 'streams';
 export function protocolOf({ classic }: Member): MemberProtocol {
   return classic === undefined ? 'streams' : 'classic';
 }
+
+/** Whether the member has an active task, which includes one that it has yet to revoke. */
+export function holdsActiveTask({ assigned, pendingRevocation }: Member): boolean {
+  return assigned.active.length + pendingRevocation.active.length > 0;
+}

@@ -7,6 +7,8 @@ export type GroupSettings = {
   readonly sessionTimeoutMs: number;
   /** How long a process that has closed its connections may take to return. -1 disables it. */
   readonly disconnectTimeoutMs: number;
+  /** Set if that timeout is no default. It then applies whatever the processing guarantee is. */
+  readonly isDisconnectTimeoutSet?: true;
   /** How long a process may be silent before others take over. 0 if off, or if it lacks required standbys. */
   readonly takeoverTimeoutMs: number;
   /** Set if a takeover needs no standby. */

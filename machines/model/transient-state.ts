@@ -95,6 +95,8 @@ export type MemberTransientState = {
   readonly hasRejoined?: boolean | undefined;
   /** How the member reaches the brokers, if its last heartbeat came from the Java library. */
   readonly libraryRoute?: 'direct' | 'gateway' | undefined;
+  /** Whether the member's last commit through a gateway was transactional. Undefined before the first. */
+  readonly commitsInTransactions?: boolean | undefined;
 };
 
 /** Whether a member runs in direct mode. Null if it has not been heard since its group was loaded. */

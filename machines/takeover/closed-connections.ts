@@ -8,6 +8,7 @@
  * has at most one suspect.
  */
 
+import { findLateWriteRisk } from '../membership/late-writes.ts';
 import { isFrozen } from '../membership/migration-phase.ts';
 import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { GroupEntry } from '../model/group.ts';
@@ -126,8 +127,11 @@ export function decideSuspectCheck(
     { ...suspect, memberIds },
     reachability,
   );
-  const obstacle: Reason | undefined =
-    text === undefined ? findTaskObstacle({ members, protection }, builder) : { text };
+  // The risk of late writes comes last, because its text says that a setting would remove the process.
+  const obstacle =
+    toReason(text) ??
+    findTaskObstacle({ members, protection }, builder) ??
+    toReason(findLateWriteRisk(members, builder));
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
@@ -142,6 +146,10 @@ export function decideSuspectCheck(
     watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle: obstacle.text } });
   }
   return builder.build(NO_RESPONSE);
+}
+
+function toReason(text: string | undefined): Reason | undefined {
+  return text === undefined ? undefined : { text };
 }
 
 /** Stores the loss, and schedules the next check if it has a suspect. */

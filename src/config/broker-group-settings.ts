@@ -8,13 +8,17 @@ import type { SettingValues } from './definitions.ts';
  */
 export function brokerGroupSettings(
   values: SettingValues,
-  explicit: Pick<BrokerGroupSettings, 'assignorsExplicit' | 'numWarmupReplicasExplicit'>,
+  explicit: Pick<
+    BrokerGroupSettings,
+    'assignorsExplicit' | 'disconnectTimeoutExplicit' | 'numWarmupReplicasExplicit'
+  >,
 ): BrokerGroupSettings {
   return {
     sessionTimeoutMs: values['group.streams.session.timeout.ms'],
     sessionTimeoutMsMin: values['group.streams.min.session.timeout.ms'],
     sessionTimeoutMsMax: values['group.streams.max.session.timeout.ms'],
     disconnectTimeoutMs: values['group.streams.disconnect.timeout.ms'],
+    disconnectTimeoutExplicit: explicit.disconnectTimeoutExplicit,
     takeoverTimeoutMs: values['group.streams.takeover.timeout.ms'],
     allowsTakeovers: values['protocol.profile'] === 'kip',
     heartbeatIntervalMs: values['group.streams.heartbeat.interval.ms'],

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { expect } from 'chai';
 import { COORDINATOR_DEFAULTS } from '../../bench/coordinator-defaults.ts';
+import { resolveGroupSettings } from '../../machines/config/resolve-group-settings.ts';
 import { settingNames, settingsByName } from '../../src/config/definitions.ts';
 import {
   ConfigError,
@@ -285,6 +286,20 @@ describe('resolveConfig()', () => {
     expect(group({})).to.include({ assignorsExplicit: false, sessionTimeoutMs: 45_000 });
     expect(group({ 'group.streams.assignors': 'sticky' })).to.include({ assignorsExplicit: true });
     expect(configErrors({ flags: { 'group.streams.assignors': '' } })).to.have.length(1);
+  });
+
+  it('records whether the disconnect timeout was set, even to its default', () => {
+    const isSet = (flags: Record<string, string>, overrides: Record<string, string> = {}) => {
+      const { group } = resolveConfig({ flags }).config;
+      const settings = resolveGroupSettings(group, new Map(Object.entries(overrides)), () => {});
+      return settings.isDisconnectTimeoutSet === true;
+    };
+    expect({
+      byDefault: isSet({}),
+      onServer: isSet({ 'group.streams.disconnect.timeout.ms': '10000' }),
+      onGroup: isSet({}, { 'streams.disconnect.timeout.ms': '10000' }),
+      unparsable: isSet({}, { 'streams.disconnect.timeout.ms': 'soon' }),
+    }).to.deep.equal({ byDefault: false, onServer: true, onGroup: true, unparsable: false });
   });
 
   it('validates custom assignors and resolves their paths according to the source', () => {

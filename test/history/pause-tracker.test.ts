@@ -196,7 +196,9 @@ describe('paused task-seconds', () => {
 
     for (const numStandbyReplicas of [0, 1]) {
       it(`start when its connection closed, with ${numStandbyReplicas} standbys`, async () => {
-        const group = await settled({ settings: { numStandbyReplicas } });
+        const group = await settled({
+          settings: { numStandbyReplicas, isDisconnectTimeoutSet: true },
+        });
         const { clock, router } = group.harness;
         await clock.advance(3000);
         const memberId = group.members.get(2)?.memberId ?? '';

@@ -44,7 +44,10 @@ describe('HistoryRecorder', () => {
   }
 
   it('explains a move from a member that closed its connection', async () => {
-    const group = await RecordedGroup.start({ numStandbyReplicas: 1 });
+    const group = await RecordedGroup.start({
+      numStandbyReplicas: 1,
+      isDisconnectTimeoutSet: true,
+    });
     for (const n of [1, 2]) await group.join(n);
     await group.run(10, { lag: 0 });
     const { memberId } = group.members.get(2) ?? expect.fail();

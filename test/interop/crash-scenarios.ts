@@ -334,6 +334,12 @@ export function atLeastOnce(id: string, hasTransactions: boolean): Scenario {
     options: {},
     open: behindProxy,
     async run(app, gateway) {
+      const set = { 'streams.disconnect.timeout.ms': 10_000 };
+      await app.cluster.client.call('setGroupConfig', {
+        bootstrap: gateway.bootstrap,
+        group: id,
+        set,
+      });
       await app.run('a', 'b');
       gateway.meter.cutOff(`${id}-a-`);
       expect(await awaitOutcomes(gateway)).to.deep.equal(['not_open']);

@@ -442,6 +442,7 @@ function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
   const context: FixedContext = {
     settings: {
       ...GROUP_SETTINGS,
+      isDisconnectTimeoutSet: true,
       numStandbyReplicas: setup.standbys,
       numWarmupReplicas: setup.warmups,
       initialRebalanceDelayMs: setup.initialDelay ? 3000 : 0,

@@ -122,6 +122,21 @@ describe('placement model', () => {
     });
   }
 
+  it('removes a process that is cut off for 20 s only at a disconnect timeout that was set', () => {
+    const cutOff = takeoverAfter('cutOff', 20_000);
+    const scenario = { ...generateSimpleScenario('outages', 1), ...cutOff, isStatic: false };
+    expect(simulateOrThrow(scenario).excuses).to.have.property('disconnectTimeout');
+    const byDefault = simulateOrThrow({ ...scenario, hasDefaultDisconnectTimeout: true });
+    expect(byDefault.excuses).to.deep.equal({});
+  });
+
+  for (const family of ['faults', 'outages'] as const) {
+    it(`keeps the promises with the default disconnect timeout in the family "${family}"`, () => {
+      for (const seed of seeds(4))
+        simulateOrThrow({ ...generateScenario(family, seed), hasDefaultDisconnectTimeout: true });
+    });
+  }
+
   it('counts redirectedHandover for a handover that gets another receiver', () => {
     const scenario = { ...generateScenario('planned', 307_904_283), seed: 55 };
     expect(simulateOrThrow(scenario).excuses).to.have.property('redirectedHandover');

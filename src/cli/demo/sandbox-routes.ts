@@ -148,8 +148,10 @@ function explanations(
 ): Readonly<Record<Action, readonly [verb: string, explanation: string]>> {
   const session = `${settings.sessionTimeoutMs / 1_000} s`;
   const hasStandbys = settings.numStandbyReplicas > 0;
+  // The simulated processes do not use exactly-once.
+  const keepsSession = hasActiveTasks && !settings.isDisconnectTimeoutSet;
   const removal =
-    settings.disconnectTimeoutMs < 0 || !hasStandbys
+    settings.disconnectTimeoutMs < 0 || !hasStandbys || keepsSession
       ? `The coordinator removes it when its session expires after ${session}.`
       : `The coordinator gives it ${disconnectTimeoutOf(settings) / 1_000} s to reconnect and then removes it. If it was frozen, or no standby can take over its tasks, the coordinator waits for the session timeout of ${session} instead.`;
   const takeover =

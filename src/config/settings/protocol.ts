@@ -19,7 +19,7 @@ export const protocolSettings = {
   'group.streams.disconnect.timeout.ms': int(
     { kip: 10_000, kafka: -1 },
     { ...msOrZero, min: -1, listedOnlyWhenSet: true },
-    'How long a Java process may take to reconnect after closing its connections, if standbys can take over its tasks or the group does not require them. At least two heartbeat intervals are used. Set to -1 to wait for the session timeout.',
+    'How long a Java process may take to reconnect after closing its connections, if standbys can take over its tasks or the group does not require them. Unless it is set, it removes a process with active tasks only under exactly-once. At least two heartbeat intervals are used. Set to -1 to wait for the session timeout.',
   ),
   'group.streams.takeover.timeout.ms': required<number>(
     0,

@@ -188,7 +188,10 @@ describe('diagnosis', () => {
   });
 
   it('counts down to the removal of a disconnected process whose tasks have standbys', async () => {
-    const group = await RecordedGroup.start({ numStandbyReplicas: 1 });
+    const group = await RecordedGroup.start({
+      numStandbyReplicas: 1,
+      isDisconnectTimeoutSet: true,
+    });
     for (const n of [1, 2]) await group.join(n);
     await group.run(20, { lag: 0 });
     const memberId = group.members.get(2)?.memberId ?? '';

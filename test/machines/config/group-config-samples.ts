@@ -4,6 +4,7 @@ import type { BrokerGroupSettings } from '../../../machines/config/group-config.
 export const BROKER: BrokerGroupSettings = {
   sessionTimeoutMs: 45_000,
   disconnectTimeoutMs: 10_000,
+  disconnectTimeoutExplicit: false,
   takeoverTimeoutMs: 0,
   allowsTakeovers: true,
   sessionTimeoutMsMin: 45_000,

@@ -260,6 +260,7 @@ describe('resolveGroupSettings()', () => {
       settings: {
         sessionTimeoutMs: 50_000,
         disconnectTimeoutMs: -1,
+        isDisconnectTimeoutSet: true,
         takeoverTimeoutMs: 25_000,
         loadWindowMs: 30_000,
         heartbeatIntervalMs: 6_000,

@@ -382,6 +382,7 @@ describe('the receiver of a running task', () => {
     const group = new ConnectedGroup(STATEFUL).start('A', 'B');
     group.join('C');
     group.settle('A', 'B', 'C');
+    group.coordinator.settings = { ...group.coordinator.settings, isDisconnectTimeoutSet: true };
     group.kill('B');
     group.drain('pA');
     for (let elapsedMs = 0; elapsedMs < 11_000; elapsedMs += 500) {

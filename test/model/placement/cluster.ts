@@ -148,6 +148,7 @@ export class Cluster {
       assignorName: assignor === 'random' ? 'balanced' : assignor,
       assignorSelected: true,
       ...(takeoverTimeoutMs && { takeoverTimeoutMs, heartbeatIntervalMs: TAKEOVER_INTERVAL_MS }),
+      ...(!scenario.hasDefaultDisconnectTimeout && { isDisconnectTimeoutSet: true }),
       ...(scenario.isStandbyOptional && { isStandbyOptional: true }),
     };
     coordinator.coordinatorSettings = {

@@ -29,6 +29,17 @@ export const MUTANTS: readonly Mutant[] = [
     expectedFailure: /is being restored although a caught-up copy exists/,
   },
   {
+    rule: 'the protection against late writes',
+    edit: ['membership/late-writes', 'context.settings.isDisconnectTimeoutSet', 'true'],
+    start: ['outages', 1],
+    overrides: {
+      ...takeoverAfter('cutOff', 20_000),
+      isStatic: false,
+      hasDefaultDisconnectTimeout: true,
+    },
+    expectedFailure: /the live member \S+ was removed/,
+  },
+  {
     rule: 'kept standbys',
     edit: ['warmup/refine', 'kept = usesPlacementRules', 'kept = false'],
     start: ['planned', 1],

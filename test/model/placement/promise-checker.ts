@@ -120,7 +120,8 @@ export class PromiseChecker {
   #checkMembers(): void {
     const cluster = this.#cluster;
     const { group, nowMs, loadedAtMs } = cluster;
-    const { sessionTimeoutMs, disconnectTimeoutMs } = cluster.coordinator.settings;
+    const { sessionTimeoutMs, disconnectTimeoutMs, isDisconnectTimeoutSet } =
+      cluster.coordinator.settings;
     for (const thread of cluster.threads.values()) {
       const { memberId, heardAtMs, arrivedAtMs, hasStopped, hasClosedConnection } = thread;
       if (group?.members.has(memberId) === true) {
@@ -129,10 +130,11 @@ export class PromiseChecker {
           throw new Error(`Promise 1: ${memberId} was not removed after its session timeout`);
       } else if (this.#members.delete(thread) && !hasStopped) {
         const silenceMs = nowMs - heardAtMs;
+        const mayDisconnect = isDisconnectTimeoutSet || thread.activeKeys.length === 0;
         if (this.#takeovers?.removed.delete(thread)) this.excuse('takeoverTimeout');
         else if (silenceMs >= sessionTimeoutMs || thread.lastSilenceMs >= sessionTimeoutMs)
           this.excuse('sessionTimeout');
-        else if (hasClosedConnection && silenceMs >= disconnectTimeoutMs)
+        else if (mayDisconnect && hasClosedConnection && silenceMs >= disconnectTimeoutMs)
           this.excuse('disconnectTimeout');
         else throw new Error(`Promise 1: the live member ${memberId} was removed`);
       }

@@ -69,6 +69,8 @@ export type EventKind =
   | 'slowHeartbeats'
   /** A process keeps working, but does not reach the coordinator for the downtime. */
   | 'isolate'
+  /** As `isolate`, but its connections are reset first. */
+  | 'cutOff'
   /** For a minute, some requests of a process are lost or late, and some responses are lost. */
   | 'flakyNetwork'
   | 'retention'
@@ -117,6 +119,8 @@ export type Scenario = {
   readonly drainWarmupsMax: number;
   readonly takeoverTimeoutMs?: number;
   readonly isStandbyOptional?: true;
+  /** The default timeout spares every thread with an active task, because none reports exactly-once. */
+  readonly hasDefaultDisconnectTimeout?: true;
   readonly processes: number;
   readonly threads: number;
   /**

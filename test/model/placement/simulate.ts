@@ -147,7 +147,9 @@ class Operator {
         process.frozenUntilMs = nowMs + 14_000 + downtimeMs;
         cluster.disturb(choice < 30 ? 'load' : 'brokerOutage', process, 0);
         return;
+      case 'cutOff':
       case 'isolate':
+        if (kind === 'cutOff') cluster.closeConnections(process);
         process.isolatedUntilMs = nowMs + downtimeMs;
         return;
       case 'flakyNetwork':

@@ -7,6 +7,7 @@ import type { Topology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from '../../../machines/state/commands.ts';
 import { DecisionBuilder } from '../../../machines/state/decision-builder.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
+import { GUARANTEE_TAG } from '../../../machines/state/reported-stores.ts';
 import { HistoryRecorder } from '../../../src/history/recorder.ts';
 import { wordEntry } from '../../../src/store/journal/packed-entries.ts';
 import { GROUP_ID, GROUP_SETTINGS } from '../machines/in-memory-coordinator.ts';
@@ -46,6 +47,8 @@ export type Options = Partial<HarnessOptions> & {
   readonly staticId?: string;
   /** Gives the members the process ids and client ids of Kafka Streams. */
   readonly hasThreadIds?: boolean;
+  /** What the members report. With exactly-once, which is the default, the disconnect timeout applies. */
+  readonly guarantee?: 'exactly_once_v2' | 'at_least_once' | 'unreported';
 };
 
 /** A clock whose timers can be late, as after a stall of the event loop. */
@@ -102,6 +105,8 @@ export async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Option
     apiVersion: 1,
     /** The topology of the members that are added from now on. */
     topology,
+    /** The processing guarantee that joins report from now on. */
+    guarantee: options.guarantee ?? 'exactly_once_v2',
     add(
       memberId: string,
       clientId = memberId,
@@ -133,11 +138,13 @@ export async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Option
           ...end,
           offset: end.offset - BigInt(group.lagOf(end.partition)),
         })) ?? null;
+      const isReported = member.epoch === 0 && group.guarantee !== 'unreported';
       const response = await harness.heartbeat(
         {
           ...member.request('told'),
           taskOffsets,
           taskEndOffsets: group.reportsEnds ? taskEndOffsets : [],
+          ...(isReported && { clientTags: [{ key: GUARANTEE_TAG, value: group.guarantee }] }),
           ...fields,
         },
         {

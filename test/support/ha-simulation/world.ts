@@ -67,6 +67,7 @@ export class World {
     sessionTimeoutMs: MEMBER_SESSION_MS,
     heartbeatIntervalMs: MEMBER_HEARTBEAT_MS,
     disconnectTimeoutMs: DISCONNECT_TIMEOUT_MS,
+    isDisconnectTimeoutSet: true,
     numStandbyReplicas: 1,
   };
   /** How many of a thousand new streams members run in direct mode. */

@@ -1,6 +1,7 @@
 /** Diagnoses which members a group is waiting for, and why. */
 
 import { predecessorKey, rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import { findLateWriteRisk } from '../../../../machines/membership/late-writes.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { Member } from '../../../../machines/model/member.ts';
@@ -163,12 +164,12 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
     needsStandbys && heirProcessIds.size === 0 && !isStandbyOptional(group, context.settings);
   // Either rule can remove the process, and the takeover timeout also applies to static members.
   const isTakenOver = takeover !== undefined && takeover.obstacle === undefined;
-  const refusal = isTakenOver
-    ? undefined
-    : suspect.obstacle && (takeover?.obstacle ?? suspect.obstacle);
+  const risk = findLateWriteRisk(members, { group, transient, context });
+  const expected = suspect.obstacle ?? (lacksStandbys ? undefined : risk);
+  const refusal = isTakenOver ? undefined : expected && (takeover?.obstacle ?? expected);
   const obstacle = refusal ?? (lacksStandbys ? 'no standby can take over' : undefined);
   const deadlineMs = Math.min(
-    suspect.deadlineMs,
+    risk === undefined ? suspect.deadlineMs : Infinity,
     isTakenOver ? nowMs + takeover.remainingMs : Infinity,
   );
   const wouldStandbyHelp =
@@ -176,6 +177,10 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
     deferralRemainingMs(context, context) === 0 &&
     members.every(({ instanceId }) => instanceId === null) &&
     statefulTasksOf(members, transient.configured).length > 0;
+  const standbyAdvice =
+    risk === undefined
+      ? ' With a standby, its tasks would move sooner.'
+      : ' With a standby, its tasks would move sooner under exactly-once, or if streams.disconnect.timeout.ms is set.';
   const mentioned = generatedIdsIn(obstacle ?? '').map((id) => names.refOf(id));
   const expiresInMs = timers.remainingMs(sessionKey(group.groupId, memberId)) ?? 0;
   const remainingMs = obstacle === undefined ? Math.max(0, deadlineMs - nowMs) : expiresInMs;
@@ -187,7 +192,7 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
     kind: 'disconnectedProcess',
     severity: 'warning',
     text: `${name} has closed its connections and holds ${activeCount(members)}; ${outcome}`,
-    advice: `Check whether the process has crashed, has ended on an uncaught exception, or has stopped without leaving the group.${wouldStandbyHelp ? ' With a standby, its tasks would move sooner.' : statelessAdvice(processId, context)}`,
+    advice: `Check whether the process has crashed, has ended on an uncaught exception, or has stopped without leaving the group.${wouldStandbyHelp ? standbyAdvice : statelessAdvice(processId, context)}`,
     members,
     tasks: activeTasks(members),
     remainingMs,
