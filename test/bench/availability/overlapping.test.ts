@@ -13,7 +13,18 @@ import type { Observation, ThreadFailure } from '../../../bench/availability/ran
 import { EVENT_KINDS, nameOf } from '../../../bench/availability/random/overlapping/events.ts';
 import { readRemovals } from '../../../bench/availability/random/overlapping/live-removals.ts';
 import { batchesOf } from '../../search/search-applications.ts';
-import { cut, group, lost, on, removal, spec, takeover, verdictOf } from './overlapping-fixture.ts';
+import {
+  cut,
+  group,
+  handover,
+  lost,
+  on,
+  removal,
+  STRICT,
+  spec,
+  takeover,
+  verdictOf,
+} from './overlapping-fixture.ts';
 
 describe('the fault overlapping', () => {
   const batches = Array.from({ length: 20 }, (_, batch) =>
@@ -283,6 +294,22 @@ describe('the judge of overlapping events', () => {
     view.apply(standby('a', '0_1'));
     expect(view.unsettledReason).to.equal(undefined);
   });
+
+  for (const [title, before, changes, isExcused] of [
+    ['an at-least-once instance with a task', [], {}, false],
+    ['such an instance if the timeout was set', [], { hasShortHeartbeats: true }, true],
+    ['an exactly-once instance with a task', [], { exactlyOnce: true }, true],
+    ['an instance without a task, in a group that must keep its sessions', handover, STRICT, true],
+  ] as const) {
+    it(`${isExcused ? 'excuses' : 'rejects'} the disconnect timeout for ${title}`, () => {
+      const disconnected = { ...removal, exception: 'disconnectTimeout', at: 20_000 } as const;
+      const { violations, excused } = verdictOf([...before, cut, disconnected], changes);
+      expect({
+        isViolation: violations.some((text) => text.includes('at its disconnectTimeout')),
+        isExcused: excused.disconnectTimeout !== undefined,
+      }).to.deep.equal({ isViolation: !isExcused, isExcused });
+    });
+  }
 
   it('reads only the removals for a timeout from the journal', () => {
     const member = {

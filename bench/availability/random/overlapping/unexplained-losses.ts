@@ -12,7 +12,7 @@ import {
 import { isTaskLoss, type Observation, type Removal } from '../observation.ts';
 import { findFaultPeriods, overlaps, type Period, subtractPeriods } from './fault-periods.ts';
 import type { Fault } from './find-faults.ts';
-import { isLive } from './live-removals.ts';
+import { findTakenTasks, isLive } from './live-removals.ts';
 
 /**
  * The judge checks a removal at the takeover timeout itself, with a narrower bound, if the group has that timeout.
@@ -20,6 +20,7 @@ import { isLive } from './live-removals.ts';
  * @param events Everything but the output, in order.
  */
 export function findWrongRemovals(spec: ApplicationCase, events: readonly Observation[]): Fault[] {
+  const taken = findTakenTasks(spec, events);
   return events.flatMap((event) => {
     if (event.type !== 'removal') return [];
     const { name, memberId, exception, at } = event;
@@ -40,7 +41,14 @@ export function findWrongRemovals(spec: ApplicationCase, events: readonly Observ
     }
     if (!isLive(event, at, events)) return [];
     const text = `Promise 1: ${name} was removed at its ${exception} while it was running.`;
-    const isExcused = !spec.keepsSessions && followsSilence(event, events);
+    // Under at-least-once, the default disconnect timeout applies only to an instance without tasks.
+    const mayRemove =
+      exception === 'disconnectTimeout'
+        ? spec.exactlyOnce ||
+          spec.hasShortHeartbeats ||
+          !taken.some((task) => task.name === name && task.at === at)
+        : !spec.keepsSessions;
+    const isExcused = mayRemove && followsSilence(event, events);
     return { at, text, excuse: isExcused ? exception : undefined };
   });
 }
