@@ -62,6 +62,21 @@ describe('drains in the console', () => {
     await application.balanced();
   });
 
+  it('shows a store that prevents drains as text, before a drain and in its refusal', async () => {
+    await createTopics(server.connection(), { in: 6 });
+    const options = { isStatic: true, describedStores: ['store', '<b>seen'] };
+    application = await new DrainApplication(server.address(), options).start('a', 'b');
+    const command = "headgate groups config orders --set 'streams.movable.stores=<b>seen'";
+    await page.goto(server.url('/#/groups/orders/overview'));
+    await see(page.getByLabel('Diagnosis'), 'no changelog for its store "<b>seen"');
+    await see(page, command);
+    await expectAccessible(page, 'unmovable-store');
+    await select('a');
+    await button('Drain');
+    await see(page.getByRole('alert'), command);
+    await expectAccessible(page, 'unmovable-store-refusal');
+  });
+
   for (const groupId of ['.', '..']) {
     it(`drains a process of the group "${groupId}", and reads its topology versions`, async () => {
       await createTopics(server.connection(), { in: 6 });

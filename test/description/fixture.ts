@@ -1,6 +1,7 @@
 import { Registry } from 'prom-client';
 import type { ApiError } from '../../machines/model/errors.ts';
 import type { Profile } from '../../machines/model/profile.ts';
+import type { GroupSettings } from '../../machines/model/settings.ts';
 import { BuiltInStore } from '../../src/description/built-in-store.ts';
 import { DescribingRouter } from '../../src/description/describing-router.ts';
 import type { TopologyDescriptionPlugin } from '../../src/description/plugin-api.d.ts';
@@ -29,6 +30,7 @@ export class DescriptionFixture {
   readonly registry = new Registry();
   readonly calls: string[] = [];
   intercept: Partial<Record<PluginOperation, Interceptor>> = {};
+  settings: Partial<GroupSettings> = {};
   harness!: Harness;
   router!: DescribingRouter;
   readonly #metrics = descriptionMetrics(this.registry);
@@ -49,7 +51,7 @@ export class DescriptionFixture {
       topics: this.#topics,
       compute: assignDirectly,
       coordinator: { storesDescriptions: true },
-      settings: { sessionTimeoutMs: SESSION_MS },
+      settings: { sessionTimeoutMs: SESSION_MS, ...this.settings },
     }).start();
     const { shards, routerOptions, clock, log } = this.harness;
     this.router = new DescribingRouter(shards, routerOptions, {

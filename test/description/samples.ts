@@ -21,3 +21,12 @@ export function sampleDescription(name = 'count'): WireDescription {
     globalStores: [{ source, processor }],
   };
 }
+
+/** Builds a description in which one processor with these stores follows the source. */
+export function descriptionWithStores(...stores: readonly string[]): WireDescription {
+  const nodes = [
+    { ...SOURCE, successors: ['process'] },
+    { ...NODE, name: 'process', nodeType: 2, stores },
+  ];
+  return { subtopologies: [{ subtopologyId: '0', nodes }], globalStores: [] };
+}

@@ -7,7 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { parseAllDocuments } from 'yaml';
+import { groupToken } from '../../src/admin/group-token.ts';
 import { systemClock } from '../../src/lib/clock.ts';
+import { Secret } from '../../src/lib/secret.ts';
 import { EARLIEST } from '../../src/wire/messages/list-offsets.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import type { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
@@ -188,6 +190,28 @@ describe('the preStop hook and the startup probe of the example application, wit
         .to.match(/^The drain failed after \d s: /)
         .and.to.contain(reason);
     }
+  });
+
+  it('fails at once and logs the command if a store prevents the drain', async () => {
+    const { address } = application;
+    const cases = {
+      described: { isStatic: true, describedStores: ['store', 'seen'] },
+      reported: { reportedStores: { seen: 'unlogged' } },
+    };
+    for (const [id, options] of Object.entries(cases)) {
+      const pinned = await new DrainApplication(address, { groupId: id, ...options }).start(
+        'a',
+        'b',
+      );
+      writeFileSync(join(folder, 'token'), groupToken(new Secret(ADMIN_TOKEN), id));
+      const DRAIN_URL = `${receiver.adminUrl}/groups/${id}/drain`;
+      const { code, out } = await runHook('a', { DRAIN_URL }).finally(() => pinned.stop());
+      expect(code).to.equal(1);
+      expect(out).to.match(
+        /^The drain failed after \d s: .*movable\.stores=seen".*"unmovableStore".* HTTP 409\n$/,
+      );
+    }
+    writeFileSync(join(folder, 'token'), groupToken(new Secret(ADMIN_TOKEN), groupId));
   });
 
   describe('with a clock that advances 10 s with each request', () => {

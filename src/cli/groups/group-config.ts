@@ -1,16 +1,22 @@
-import { isFalse } from '../../../machines/config/group-config.ts';
+import { isFalse, parseList } from '../../../machines/config/group-config.ts';
 import {
   DISCONNECT_TIMEOUT,
+  MOVABLE_STORES,
   NUM_STANDBY_REPLICAS,
   SILENCED_CAUSES,
   STANDBY_REQUIRED,
   TAKEOVER_TIMEOUT,
 } from '../../../machines/config/streams-group-configs.ts';
+import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
-import type { AdminClient } from '../../client/admin.ts';
+import { updateReportCounts } from '../../../machines/state/reported-stores.ts';
+import type { AdminClient, DescribedGroup } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
 import { nearestName } from '../../config/nearest-name.ts';
+import { storeNames } from '../../description/describe-stores.ts';
+import { describeUnknownStores } from '../../description/unknown-stores.ts';
+import { fromWire } from '../../description/wire-format.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 import { formatJson, formatTable } from '../output/table.ts';
@@ -64,13 +70,14 @@ export async function configureGroup(
       value,
       source: SOURCES.get(source) ?? String(source),
     }));
-  const group = await inspectGroup(client, groupId);
+  const group = await inspectGroup(client, groupId, parseList(changes.get(MOVABLE_STORES) ?? ''));
   if (group.isMissing) {
     io.err(
       `Streams group "${escapeLine(groupId)}" does not exist yet. These settings apply when it is created. A classic group with this id follows ${SILENCED_CAUSES} already.\n`,
     );
   }
   for (const warning of takeoverWarnings(configs, changes)) io.err(`${warning}\n`);
+  if (group.storeWarning !== undefined) io.err(`${escapeLine(group.storeWarning)}\n`);
   const entries = withAssignorInUse(configs, group);
   if (json) io.out(formatJson(entries));
   else {
@@ -116,21 +123,49 @@ type InspectedGroup = {
   readonly assignor: string | null;
   readonly hasTopology: boolean;
   readonly isMissing: boolean;
+  readonly storeWarning?: string | undefined;
 };
 
 /**
  * Returns whether the group is missing, and which assignor will compute its next assignment. The
  * assignor is null if the group cannot be described.
+ *
+ * @param movableStores The names to compare with the group's stores.
  */
-async function inspectGroup(client: AdminClient, groupId: string): Promise<InspectedGroup> {
+async function inspectGroup(
+  client: AdminClient,
+  groupId: string,
+  movableStores: readonly string[],
+): Promise<InspectedGroup> {
   try {
-    const { assignorName, topology } = (await client.describe(groupId)).group;
+    const { group } = await client.describe(groupId, { description: movableStores.length > 0 });
+    const { assignorName, topology } = group;
     const hasTopology = (topology?.subtopologies ?? []).length > 0;
-    return { assignor: assignorName, hasTopology, isMissing: false };
+    const storeWarning = findUnknownStores(movableStores, group);
+    return { assignor: assignorName, hasTopology, isMissing: false, storeWarning };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return { assignor: null, hasTopology: false, isMissing: error.error === 'GROUP_ID_NOT_FOUND' };
   }
+}
+
+function findUnknownStores(
+  listed: readonly string[],
+  { groupId, members, topology, topologyDescription }: DescribedGroup,
+): string | undefined {
+  if (listed.length === 0) return undefined;
+  const unknown = describeUnknownStores(listed, {
+    groupId,
+    reportCounts: members.reduce(
+      (counts, member) => updateReportCounts(counts, undefined, member),
+      PersistentMap.empty<number>(),
+    ),
+    changelogs: (topology?.subtopologies ?? []).flatMap(({ stateChangelogTopics }) =>
+      stateChangelogTopics.map(({ name }) => name),
+    ),
+    described: topologyDescription ? storeNames(fromWire(topologyDescription)) : undefined,
+  });
+  return unknown && `${unknown.text}. ${unknown.advice}`;
 }
 
 /**

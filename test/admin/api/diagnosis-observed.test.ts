@@ -10,7 +10,6 @@ import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
 import { parseRequest, requireGroup } from '../../../src/admin/route.ts';
 import { scalingRoutes } from '../../../src/admin/scaling-routes.ts';
 import { losesState } from '../../../src/cluster/internal-topic-check.ts';
-import { type DescriptionReader, encodeVersion } from '../../../src/description/history.ts';
 import { topologyOf } from '../../support/machines/group-fixture.ts';
 import { subtopology } from '../../support/machines/topology-samples.ts';
 import { dependenciesOf, overviewOf } from './api-fixture.ts';
@@ -578,14 +577,9 @@ describe('diagnosis of topics', () => {
     const description = { subtopologies: [{ id: '0', nodes }], globalStores: [] };
     let reads = 0;
     const lookedUp: string[] = [];
-    const descriptions: DescriptionReader = {
-      history: async () => {
-        reads++;
-        return {
-          versions: [encodeVersion({ version: 1, topologyEpoch: 0, storedAtMs: 0, description })],
-          current: 1,
-        };
-      },
+    const read = async () => {
+      reads++;
+      return description;
     };
     const topics = {
       view: () => group.harness.topics.view(),
@@ -596,13 +590,13 @@ describe('diagnosis of topics', () => {
       authorizationFailure: (names: readonly string[]) =>
         names.find((name) => name === 'forbidden'),
     };
-    const first = await checkOutputTopics(view, undefined, descriptions, topics);
+    const first = await checkOutputTopics(view, undefined, read, topics);
     group.harness.topics.set('out', 1);
-    const second = await checkOutputTopics(view, first, descriptions, topics);
+    const second = await checkOutputTopics(view, first, read, topics);
     expect(second.denied).to.deep.equal(['forbidden']);
     expect([first.missing, second.missing, reads]).to.deep.equal([['out'], [], 1]);
     const rebalanced = { ...view, group: { ...view.group, groupEpoch: 99 } };
-    await checkOutputTopics(rebalanced, second, descriptions, topics);
+    await checkOutputTopics(rebalanced, second, read, topics);
     expect(lookedUp).to.deep.equal(['forbidden', 'out']);
   });
 });

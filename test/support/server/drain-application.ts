@@ -1,11 +1,23 @@
 import { setTimeout } from 'node:timers/promises';
+import { GUARANTEE_TAG, STORE_TAG_PREFIX } from '../../../machines/state/reported-stores.ts';
 import { ClientConnection } from '../../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
+import { descriptionWithStores } from '../../description/samples.ts';
 import { waitFor } from '../wait-for.ts';
 
 export const END_OFFSET = 1_000_000n;
 const TICK_MS = 20;
+
+type Options = {
+  readonly groupId?: string;
+  readonly taskCount?: number;
+  readonly isStatic?: boolean;
+  /** The stores of the description that an instance sends on request. Only `store` has a changelog. */
+  readonly describedStores?: readonly string[];
+  /** The kind of each store that instances report as the Java library does. */
+  readonly reportedStores?: Readonly<Record<string, string>>;
+};
 
 /**
  * A stateful application on the topic `in`, whose instances send heartbeats in the background and
@@ -21,9 +33,14 @@ export class DrainApplication {
   readonly #groupId: string;
   readonly #taskCount: number;
   readonly #isStatic: boolean;
+  readonly #stores: Pick<Options, 'describedStores' | 'reportedStores'>;
   readonly #running = new Map<string, { member: ScriptedMember; stop: () => Promise<void> }>();
 
-  constructor(address: HostPort, { groupId = 'orders', taskCount = 6, isStatic = false } = {}) {
+  constructor(
+    address: HostPort,
+    { groupId = 'orders', taskCount = 6, isStatic = false, ...stores }: Options = {},
+  ) {
+    this.#stores = stores;
     this.#isStatic = isStatic;
     this.#taskCount = taskCount;
     this.address = address;
@@ -40,7 +57,16 @@ export class DrainApplication {
   async join(name: string, clientId = name): Promise<void> {
     const options = { clientId: `${clientId}-StreamThread-1-consumer` };
     let connection = await ClientConnection.open(this.address, options);
+    const { describedStores, reportedStores } = this.#stores;
+    const clientTags = reportedStores && [
+      { key: GUARANTEE_TAG, value: 'at_least_once' },
+      ...Object.entries(reportedStores).map(([store, value]) => ({
+        key: STORE_TAG_PREFIX + store,
+        value,
+      })),
+    ];
     const identity = {
+      ...(clientTags && { clientTags }),
       instanceId: this.#isStatic ? `i-${name}-1` : null,
       userEndpoint: { host: `${name}.test`, port: 8080 },
     };
@@ -56,7 +82,17 @@ export class DrainApplication {
         subtopologies: [{ subtopologyId: '0', sourceTopics: ['in'], stateChangelogTopics }],
       },
     });
-    expectAccepted(await member.join(), `join as ${name}`);
+    const joined = await member.join();
+    expectAccepted(joined, `join as ${name}`);
+    if (describedStores !== undefined && joined.topologyDescriptionRequired) {
+      const response = await connection.request('StreamsGroupTopologyDescriptionUpdate', {
+        groupId: this.#groupId,
+        memberId: member.memberId,
+        topologyEpoch: 0,
+        topologyDescription: descriptionWithStores(...describedStores),
+      });
+      expectAccepted(response, `describe the topology as ${name}`);
+    }
     let isRunning = true;
     const run = async () => {
       while (isRunning) {

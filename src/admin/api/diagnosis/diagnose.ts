@@ -34,6 +34,7 @@ import {
   stoppedFindings,
   streamsStop,
 } from './stop-cause.ts';
+import { unknownMovableStore, unmovableStore } from './store-findings.ts';
 import { type ExplainedTask, judgeStreamsGroup } from './task-verdicts.ts';
 import { lostTopic, withStandaloneAdvice } from './topic-findings.ts';
 import { warmupFinding } from './warmup-finding.ts';
@@ -141,5 +142,7 @@ function* runningFindings(
     // Another finding names the topics that keep a group from being ready.
     group.state === 'NotReady' ? undefined : unknownLag(observed?.lag, tasks, nowMs),
     loadFinding(context, observed?.load),
+    unknownMovableStore(context),
+    unmovableStore(context),
   ];
 }

@@ -1,17 +1,23 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { Log, UnwordedEntry } from '../../../../actors/ports.ts';
-import { mayHaveDescription } from '../../../../machines/description/description-state.ts';
+import {
+  descriptionState,
+  mayHaveDescription,
+} from '../../../../machines/description/description-state.ts';
 import type { JournalEvent } from '../../../../machines/explain/events.ts';
 import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import {
   SHARED_PROCESS_ADVICE,
   sharedProcessText,
 } from '../../../../machines/membership/shared-process.ts';
+import type { DescribedStores } from '../../../../machines/model/described-stores.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { effectiveTopology } from '../../../../machines/topology/resolve-topology.ts';
 import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
 import type { ExpiringTable } from '../../../cluster/table-topics.ts';
+import { describeStores } from '../../../description/describe-stores.ts';
+import { readCurrentDescription } from '../../../description/history.ts';
 import type { FailingInstance } from '../../../history/instance-failures.ts';
 import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts';
 import type { LagSample, TaskLag } from '../../../lag/types.ts';
@@ -64,6 +70,8 @@ export type Observations = {
   readonly lastRejoiners?: readonly Readonly<Rejoiner>[] | undefined;
   readonly sharedProcesses?: SharedProcesses | undefined;
   readonly missingOutputs: readonly string[];
+  /** Undefined without a current topology description. */
+  readonly stores?: DescribedStores | undefined;
   readonly unsafeChangelogs: readonly ConfigMismatch[];
   readonly expiringTables?: readonly ExpiringTable[] | undefined;
   readonly load: LoadCheck | undefined;
@@ -78,6 +86,7 @@ type Tracked = RecentMoves & {
   standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
   sharedProcesses?: SharedProcesses | undefined;
   outputs?: OutputTopics | undefined;
+  stores?: DescribedStores | undefined;
   /** The latest attempt, which may have failed. */
   outputCheck?: { readonly revision: string; readonly atMs: number } | undefined;
 };
@@ -129,7 +138,7 @@ export class GroupObserver {
     const { lag, classic, rejoins, topics, unsafeChangelogs, clock } = this.#deps;
     const { groupId } = group;
     const tracked = this.#track(groupId);
-    const { sinceMs, departure, moves, standbyWaits, outputs } = tracked;
+    const { sinceMs, departure, moves, standbyWaits, outputs, stores } = tracked;
     // The samples then belong to the classic group that has taken this id.
     const isReplaced = group.members.size === 0 && classic?.subject(groupId) !== undefined;
     const outage = this.#deps.outage?.();
@@ -155,6 +164,10 @@ export class GroupObserver {
       missingOutputs: isReplaced
         ? []
         : (outputs?.missing.filter((name) => !topics.view().topic(name)) ?? []),
+      stores:
+        stores?.topology === group.topology && descriptionState(group) === 'stored'
+          ? stores
+          : undefined,
       unsafeChangelogs: unsafeChangelogs(groupId),
       expiringTables: this.#deps.expiringTables?.(groupId),
       load: tracked.load,
@@ -285,9 +298,9 @@ export class GroupObserver {
       const tracked = this.#track(groupId);
       // A gateway polls each topic that it looks up, so it leaves those of an idle, stopped group alone.
       if (members.size > 0 || hasWaitingRecords(this.#deps.lag.total(groupId))) {
-        const check = this.#checkOutputs(view, tracked);
+        const check = this.#checkDescription(view, tracked);
         if (check !== undefined) await this.#succeeds(groupId, check);
-      } else tracked.outputs = tracked.outputCheck = undefined;
+      } else tracked.outputs = tracked.stores = tracked.outputCheck = undefined;
       if (members.size === 0 && tracked.departure?.groupEpoch !== groupEpoch) {
         const shard = shardFor(groupId, this.#deps.shards);
         if (!unexplained.has(shard)) unexplained.set(shard, []);
@@ -333,11 +346,11 @@ export class GroupObserver {
     }
   }
 
-  #checkOutputs(view: GroupView, tracked: Tracked): Promise<void> | undefined {
+  #checkDescription(view: GroupView, tracked: Tracked): Promise<void> | undefined {
     const { descriptions, topics, clock } = this.#deps;
     const { group } = view;
     if (descriptions === undefined || !mayHaveDescription(group)) {
-      tracked.outputs = undefined;
+      tracked.outputs = tracked.stores = undefined;
       return undefined;
     }
     const [revision, atMs] = [descriptionRevision(view), clock.monotonicMs()];
@@ -345,7 +358,13 @@ export class GroupObserver {
     const isCurrent = last?.revision === revision && atMs - last.atMs < OUTPUT_CHECK_INTERVAL_MS;
     if (isCurrent) return undefined;
     tracked.outputCheck = { revision, atMs };
-    return checkOutputTopics(view, tracked.outputs, descriptions, topics).then((outputs) => {
+    const read = async () => {
+      const { groupId, topology } = group;
+      const description = await readCurrentDescription(groupId, descriptions);
+      tracked.stores = description && topology && describeStores(groupId, topology, description);
+      return description;
+    };
+    return checkOutputTopics(view, tracked.outputs, read, topics).then((outputs) => {
       tracked.outputs = outputs;
     });
   }

@@ -3,7 +3,7 @@
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import { TOPIC_NAME_LENGTH_MAX } from '../../../cluster/topic-name.ts';
 import type { UpstreamTopics } from '../../../cluster/upstream-topics.ts';
-import { type DescriptionReader, readCurrentDescription } from '../../../description/history.ts';
+import type { TopologyDescription } from '../../../description/plugin-api.d.ts';
 import type { TopicLookup } from '../../../topology-view/view.ts';
 import { LISTED_MAX } from './finding.ts';
 
@@ -27,12 +27,11 @@ export function descriptionRevision({ group, transient }: GroupView): string {
 export async function checkOutputTopics(
   view: GroupView,
   previous: OutputTopics | undefined,
-  descriptions: DescriptionReader,
+  read: () => Promise<TopologyDescription | undefined>,
   topics: TopicLookup & Partial<Pick<UpstreamTopics, 'authorizationFailure'>>,
 ): Promise<OutputTopics> {
   const revision = descriptionRevision(view);
-  const all =
-    previous?.revision === revision ? previous.names : await readOutputs(view, descriptions);
+  const all = previous?.revision === revision ? previous.names : outputsOf(view, await read());
   const wasDenied = new Set(previous?.denied);
   const names = all.filter((name) => !wasDenied.has(name));
   const isAbsent = (name: string) => topics.view().topic(name) === undefined;
@@ -44,11 +43,10 @@ export async function checkOutputTopics(
   return { revision, names: all, missing, denied };
 }
 
-async function readOutputs(
+function outputsOf(
   { group }: GroupView,
-  descriptions: DescriptionReader,
-): Promise<readonly string[]> {
-  const description = await readCurrentDescription(group.groupId, descriptions);
+  description: TopologyDescription | undefined,
+): readonly string[] {
   const sinks = (description?.subtopologies ?? [])
     .flatMap(({ nodes }) => nodes)
     .flatMap((node) => (node.type === 'sink' ? (node.topic ?? []) : []));
