@@ -50,11 +50,13 @@ type Role = 'input' | 'changelog' | 'repartition';
 const IF_CREATED_AGAIN =
   "If a producer has created the topic again, with the brokers' default partition count and configs, first stop all instances and delete it.";
 
+const SET_ASIDE =
+  'The Java library sets each local copy of a recreated changelog aside for seven days, and logs where. Without the library, save any copy that you need before you start its instance.';
+
 const CONSEQUENCES: Readonly<Record<Role, { readonly lost: string; readonly planned: string }>> = {
   changelog: {
-    lost: `The state that was in this changelog is lost. Its store starts empty, at the latest when its task moves, and no input is read again. ${IF_CREATED_AGAIN}`,
-    planned:
-      'Once, the group accepts that this changelog is deleted, or a new version in which its store starts empty, takes the state of another store, or loses old records. No input is read again.',
+    lost: `The state that was in this changelog is lost, and no input is read again. Its store starts empty, at the latest when its task moves. ${SET_ASIDE} ${IF_CREATED_AGAIN}`,
+    planned: `Once, the group accepts that this changelog is deleted, or a new version in which its store starts empty, takes the state of another store, or loses old records. No input is read again. ${SET_ASIDE}`,
   },
   repartition: {
     lost: `The unread records that were in this repartition topic are never processed. ${IF_CREATED_AGAIN}`,

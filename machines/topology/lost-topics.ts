@@ -196,7 +196,11 @@ export function describeLoss(
     ),
   ];
   const remedies = [
-    ...sentence(changelogs, () => 'Keep the state directories, which may hold the only copy.'),
+    ...sentence(
+      changelogs,
+      () =>
+        'Keep the state directories, which may hold the only copy. Once the application runs again, the Java library sets that copy aside for only seven days.',
+    ),
     inputs.length === names.length
       ? `To read the new topic from its start, stop all instances and run "headgate groups reset-offsets ${quoteForShell(groupId)} ${topicOptions(inputs)} --to-earliest --execute".`
       : 'To process the input again, reset the application (docs/application-changes.md#resetting-an-application).',

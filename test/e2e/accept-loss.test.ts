@@ -58,6 +58,9 @@ describe('groups accept-loss', () => {
     expect(await run(command), io.errors).to.equal(0);
     const loss = io.output;
     expect(loss).to.match(/^orders-counts-changelog \(changelog, lost\)\n {2}The state .*\.\n$/);
+    expect(loss).to.contain(
+      'sets each local copy of a recreated changelog aside for seven days, and logs where',
+    );
     expect(io.errors).to.equal(
       'Dry run: nothing was changed. Add --execute to accept the loss, which deletes nothing.\n',
     );
