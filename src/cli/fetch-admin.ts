@@ -98,6 +98,8 @@ export function responseError(
   const { error, code }: ErrorResponse = isErrorResponse(body)
     ? body
     : { error: `Unexpected response with HTTP status ${status}` };
+  // This message ends with a command, and an addition would be pasted with it.
+  if (code === 'unmovableStore') return new CommandError(error);
   const message = `${error} (--admin ${formatHostPort(admin)})`;
   return code === 'unknownGroup' ? new UnknownGroupError(message) : new CommandError(message);
 }
