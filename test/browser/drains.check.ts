@@ -71,7 +71,7 @@ describe('drains in the console', () => {
     await see(page.getByLabel('Diagnosis'), 'no changelog for its store "<b>seen"');
     await see(page, command);
     await expectAccessible(page, 'unmovable-store');
-    await select('a');
+    await select('i-a');
     await button('Drain');
     await see(page.getByRole('alert'), command);
     await expectAccessible(page, 'unmovable-store-refusal');
