@@ -7,6 +7,7 @@
  * `counts` is unmovable. Any member's report counts for its group.
  */
 
+import { parseList } from '../config/group-config.ts';
 import { MOVABLE_STORES } from '../config/streams-group-configs.ts';
 import { quoteForShell } from '../lib/quote-for-shell.ts';
 import { truncateList } from '../lib/truncate-list.ts';
@@ -87,7 +88,7 @@ export function hasUnmovableStore(group: Reports, settings: Movable): boolean {
 export type UnmovableStoresText = {
   /** A clause about the group, without a capital or a full stop. */
   readonly cause: string;
-  /** A sentence that ends with `command`. It has no full stop, which would be pasted with it. */
+  /** A sentence that ends with `command`, if that helps. It has no full stop, which would be pasted with it. */
   readonly remedy: string;
   /** Lists the stores as movable, together with those that are listed already. */
   readonly command: string;
@@ -117,7 +118,12 @@ export function describeUnmovableStores(
   const names = new Set([...movableStores, ...unlogged, ...custom]);
   const setting = quoteForShell(`${MOVABLE_STORES}=${[...names].join(',')}`);
   const command = `headgate groups config ${quoteForShell(groupId)} --set ${setting}`;
-  const remedy = `If ${conditions.join(' and ')}, allow drains with: ${command}`;
+  // Kafka validates the name of a store only as a part of its changelog's name.
+  const unlistable = unlogged.find((name) => parseList(name)[0] !== name);
+  const remedy =
+    unlistable === undefined
+      ? `If ${conditions.join(' and ')}, allow drains with: ${command}`
+      : `${MOVABLE_STORES} cannot hold the name "${unlistable}", so stop without a drain, or rename that store`;
   return { cause: causes.join(', and '), remedy, command };
 }
 

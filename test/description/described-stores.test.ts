@@ -102,6 +102,15 @@ describe('the drain of a static member that does not report its stores', () => {
     }
   });
 
+  it('offers no command for a name that the list cannot hold', async () => {
+    for (const name of ['a,b', ' a', '']) {
+      await start([name]);
+      expect(await drain())
+        .to.contain(`cannot hold the name "${name}", so stop without a drain, or rename that store`)
+        .and.to.not.contain('--set');
+    }
+  });
+
   it('is accepted if the store is listed, or if a member reports that no store matters', async () => {
     await start(['counts'], {}, ['counts']);
     expect(await drain()).to.equal('accepted');
