@@ -11,6 +11,7 @@ import type { AssignmentRun, DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses, membersOutside } from '../state/draining.ts';
 import { bumpGroupEpoch, withStoredConfigs } from '../state/group-epoch.ts';
+import { hasUnloggedStore } from '../state/reported-stores.ts';
 import { assignorInUse } from './assignor-in-use.ts';
 import { isReconciledTo } from './reconcile.ts';
 
@@ -145,6 +146,7 @@ export function problemOf(
 ): RunProblem {
   const { assignToStaleMembers, placeAsKafka } = behaviour;
   const { assignorMissing } = settings;
+  const keepsProcesses = group.membersByTopologyEpoch.size > 1 && hasUnloggedStore(group, settings);
   return {
     groupId: group.groupId,
     assignor: assignorInUse(settings, behaviour, configured.subtopologies),
@@ -160,5 +162,6 @@ export function problemOf(
     rackAwareAssignmentTags: settings.rackAwareAssignmentTags,
     placeAsKafka,
     assignToStaleMembers,
+    ...(keepsProcesses && { keepsProcesses }),
   };
 }

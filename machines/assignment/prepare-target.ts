@@ -9,6 +9,7 @@ import { foldTargets } from '../state/apply.ts';
 import type { NewTarget, PreparedTarget } from '../state/new-target.ts';
 import type { TargetState } from '../state/off-target.ts';
 import type { TargetValueRecord } from '../state/records.ts';
+import { keepOnProcesses } from './keep-on-processes.ts';
 import { keepOnThreads } from './keep-on-threads.ts';
 
 const MEMBERS_PER_CHUNK = 200;
@@ -18,7 +19,7 @@ const MEMBERS_PER_CHUNK = 200;
  * periodically, so that a large group does not block the event loop. Members that the assignor's
  * input omitted are draining, and get an empty target.
  *
- * @param problem The assignor's input. Without it, moves between threads are not corrected.
+ * @param problem The assignor's input. Without it, the result is not corrected.
  */
 export function* prepareTarget(
   group: Group,
@@ -26,7 +27,8 @@ export function* prepareTarget(
   problem?: RunProblem,
 ): Generator<void, PreparedTarget> {
   const { memberIds, installed, targets } = result;
-  const corrected = problem && (yield* keepOnThreads(problem, result));
+  const correct = problem?.keepsProcesses ? keepOnProcesses : keepOnThreads;
+  const corrected = problem && (yield* correct(problem, result));
   const changes: TargetChange[] = [];
   for (let index = 0; index < memberIds.length; index++) {
     const before = installed[index];

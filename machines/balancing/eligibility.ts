@@ -6,6 +6,11 @@ import type { Group } from '../model/group.ts';
 import { isConnected, presenceOf } from '../model/presence.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
+import {
+  describeUnmovableStores,
+  forbidsWarmups,
+  unmovableStores,
+} from '../state/reported-stores.ts';
 
 type Snapshot = { readonly group: Group; readonly transient: GroupTransientState };
 
@@ -16,11 +21,18 @@ const STICKY_ASSIGNORS: readonly string[] = ['sticky', 'highly_available'];
 export type Obstacle = { readonly text: string; readonly remedy: string };
 
 export function findObstacle(
-  { transient }: Snapshot,
+  { group, transient }: Snapshot,
   { settings, behaviour }: Pick<DecisionContext, 'settings' | 'behaviour'>,
 ): Obstacle | undefined {
   if (!behaviour.warmups)
     return { text: 'the kafka profile has no warm-ups', remedy: 'Set protocol.profile to kip.' };
+  const { unlogged, custom } = unmovableStores(group, settings);
+  const stores = { unlogged, custom: forbidsWarmups(group, settings) ? custom : [] };
+  const unmovable = describeUnmovableStores(group.groupId, stores, settings);
+  if (unmovable !== undefined) {
+    const remedy = `If the stores can be moved, list them with: ${unmovable.command}`;
+    return { text: unmovable.cause, remedy };
+  }
   const subtopologies = transient.configured?.subtopologies ?? [];
   const assignor = settings.assignorMissing ?? assignorInUse(settings, behaviour, subtopologies);
   if (!STICKY_ASSIGNORS.includes(assignor)) {

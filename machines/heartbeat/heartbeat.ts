@@ -7,12 +7,17 @@ import {
 } from '../membership/absent-members.ts';
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
-import { classifyJoin } from '../membership/join.ts';
+import { classifyJoin, type JoinKind } from '../membership/join.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { removePredecessor } from '../membership/predecessor.ts';
 import { dropDuplicateReplicas } from '../membership/process-change.ts';
 import { handleRemovalEvent } from '../membership/remove-member.ts';
 import { replaceMember } from '../membership/replace-member.ts';
+import {
+  answerChallenge,
+  recognizeRestart,
+  releasePredecessor,
+} from '../membership/restarted-thread.ts';
 import { hasTemporarilyLeft, resumeStaticMember } from '../membership/static-member.ts';
 import { copyMember } from '../model/copy.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
@@ -106,7 +111,8 @@ export function decideHeartbeat(
  * The checks that can end a join run in this order:
  *
  * 1. `awaitPatterns` is first, because it needs a builder without records.
- * 2. `awaitStaticPredecessor`, `awaitAbsentCanary` and `awaitFullStop` ask for a retry where `classifyJoin`
+ * 2. `recognizeRestart` asks for a retry until it is known whether the join inherits a member's tasks.
+ *    `awaitStaticPredecessor`, `awaitAbsentCanary` and `awaitFullStop` ask for one where `classifyJoin`
  *    or the check of the topology epoch would reject the join, which stops a Java thread.
  * 3. `requestRepetition` or `confirmSuccessor`, depending on the kind of join, keeps a late request
  *    from replacing a member or undoing a topology update.
@@ -130,13 +136,18 @@ function decideJoin(
           context,
         )
       : new DecisionBuilder(entry, context);
+  const search = awaitPatterns(builder, request);
+  if (search !== undefined) return search;
+  const { predecessor, waiting: challenged } = recognizeRestart(builder, request, client);
   const waiting =
-    awaitPatterns(builder, request) ??
-    awaitStaticPredecessor(builder, request, client) ??
+    challenged ??
+    (predecessor ? undefined : awaitStaticPredecessor(builder, request, client)) ??
     awaitAbsentCanary(builder, request, client) ??
     awaitFullStop(builder, request, client);
   if (waiting !== undefined) return waiting;
-  let join = classifyJoin(builder.group, request, context);
+  let join: JoinKind = predecessor
+    ? { kind: 'replace', holder: predecessor }
+    : classifyJoin(builder.group, request, context);
   if (join.kind === 'rejoin' || join.kind === 'resume') {
     const repetition = requestRepetition(builder, join.member, request, client);
     if (repetition !== undefined) return repetition;
@@ -166,7 +177,8 @@ function decideJoin(
         resumed: true,
       });
     case 'replace': {
-      const member = replaceMember(builder, join.holder, memberId);
+      const holder = predecessor ? releasePredecessor(builder, predecessor) : join.holder;
+      const member = replaceMember(builder, holder, memberId);
       return processHeartbeat(builder, member, request, client, admission);
     }
     default:
@@ -335,8 +347,9 @@ function registerMember(
   });
   const tagSuffix = missingTagsSuffix(member, builder.context.settings);
   if (isNew) return [`${memberId} joined${tagSuffix}`];
+  const hasInherited = builder.original?.group?.members.has(memberId) !== true;
   const relevantFields =
-    request.instanceId === null
+    request.instanceId === null && !hasInherited
       ? changed
       : changed.filter((field) => STATIC_BUMP_FIELDS.has(field));
   return relevantFields.length === 0
@@ -362,6 +375,7 @@ function recordTaskOffsets(
   const { taskOffsets, taskEndOffsets } = request;
   const previous = builder.transientOf(memberId);
   if (previous.connection?.id !== client.connectionId) recordConnection(builder, memberId, client);
+  if (previous.challenge !== undefined) answerChallenge(builder, memberId);
   const libraryRoute = client.direct && (client.direct.isThroughGateway ? 'gateway' : 'direct');
   if (previous.libraryRoute !== libraryRoute)
     builder.updateMemberTransient(memberId, { libraryRoute });

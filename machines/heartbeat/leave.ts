@@ -8,10 +8,10 @@ import type { GroupEntry } from '../model/group.ts';
 import { STATIC_LEAVE_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { LEFT_TEMPORARILY, REQUESTED_SHUTDOWN } from '../model/member-steps.ts';
-import { hasStandbyTakeovers } from '../model/takeover.ts';
 import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../state/commands.ts';
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
+import { hasStandbyTakeovers } from '../state/takeover-timeout.ts';
 import { isLateLeave } from './late-request.ts';
 import { leaveResponse } from './response.ts';
 

@@ -7,8 +7,9 @@ import { removeMember } from './remove-member.ts';
 import { resumeStaticMember } from './static-member.ts';
 
 /**
- * Replaces a static member that is classic or has temporarily left. The new member inherits its
- * metadata, state, target and tasks, so the group epoch does not change.
+ * Replaces a static member that is classic or has temporarily left, or a released predecessor
+ * (`restarted-thread.ts`). The new member inherits its metadata, state, target and tasks, so the group
+ * epoch does not change.
  *
  * @returns The new member, at epoch 0.
  */
@@ -21,6 +22,8 @@ export function replaceMember(builder: DecisionBuilder, holder: Member, memberId
   builder.write({ type: 'targetMember', groupId, memberId, value: target });
   builder.write({ type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) });
   renameInIntermediate(builder, holder.memberId, memberId);
-  builder.explain(`${memberId} replaced ${holder.memberId} as instance ${holder.instanceId}`);
+  const { instanceId, processId } = holder;
+  const role = instanceId === null ? `a thread of process ${processId}` : `instance ${instanceId}`;
+  builder.explain(`${memberId} replaced ${holder.memberId} as ${role}`);
   return builder.member(memberId);
 }

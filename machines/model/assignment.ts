@@ -68,7 +68,11 @@ export type GroupProblem = AssignmentRequest & {
 };
 
 /** A problem taken from a live group. */
-export type RunProblem = GroupProblem & { readonly group: Group };
+export type RunProblem = GroupProblem & {
+  readonly group: Group;
+  /** Set if the result must leave every running task where it is (`keep-on-processes.ts`). */
+  readonly keepsProcesses?: true;
+};
 
 /** The persisted member fields that assignors use. */
 export type AssignableMember = Pick<

@@ -144,6 +144,7 @@ export function copyMemberTransient(
     extendedAtMs: state.extendedAtMs,
     unconfirmedConnectionId: state.unconfirmedConnectionId,
     successorConnectionIds: state.successorConnectionIds,
+    challenge: state.challenge,
     hasRejoined: state.hasRejoined,
     libraryRoute: state.libraryRoute,
     commitsInTransactions: state.commitsInTransactions,

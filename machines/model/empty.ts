@@ -93,6 +93,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   extendedAtMs: undefined,
   unconfirmedConnectionId: undefined,
   successorConnectionIds: undefined,
+  challenge: undefined,
   hasRejoined: undefined,
   libraryRoute: undefined,
   commitsInTransactions: undefined,

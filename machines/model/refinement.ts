@@ -249,6 +249,8 @@ export type RefinerLimits = {
   readonly usesPlacementRules: boolean;
   /** The keys of the tasks whose restoration must not be interrupted for a better copy. */
   readonly pinnedTasks?: ReadonlySet<string>;
+  /** Whether a task stays on its process even if another could run it sooner, because it would lose a store. */
+  readonly keepsProcesses?: boolean;
   /** Whether a process gets no replica of a task of which it has no copy. */
   readonly defersReplicas?: boolean;
 };

@@ -91,6 +91,11 @@ export type MemberTransientState = {
    * asked to send that join again.
    */
   readonly successorConnectionIds?: readonly number[] | undefined;
+  /**
+   * Whether a join waits to replace the member unless it sends a heartbeat, or it has sent one since.
+   * `atMs` is the wall-clock time at which that state began. See `restarted-thread.ts`.
+   */
+  readonly challenge?: { readonly state: 'open' | 'answered'; readonly atMs: number } | undefined;
   /** Whether the member has joined again while it was in the group. */
   readonly hasRejoined?: boolean | undefined;
   /** How the member reaches the brokers, if its last heartbeat came from the Java library. */

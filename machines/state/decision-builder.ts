@@ -12,6 +12,7 @@ import { apply, applyTargets } from './apply.ts';
 import type { DecisionContext, Effect, GroupDecision, Reply } from './decision.ts';
 import type { TargetState } from './off-target.ts';
 import type { GroupRecord, TargetValueRecord } from './records.ts';
+import { settingsForStores } from './reported-stores.ts';
 import { validateGrowth } from './validate-growth.ts';
 
 const NO_RECORDS: readonly GroupRecord[] = [];
@@ -30,7 +31,8 @@ type Explanation = {
  * because most heartbeats write nothing.
  */
 export class DecisionBuilder {
-  readonly context: DecisionContext;
+  readonly #givenContext: DecisionContext;
+  #context: DecisionContext;
   /** The entry before the decision. Undefined if nothing was stored under the group id. */
   #original: GroupEntry | undefined;
   #entry: GroupEntry;
@@ -41,7 +43,8 @@ export class DecisionBuilder {
   #pendingExplanation: PendingExplanation | undefined;
 
   constructor(entry: GroupEntry, context: DecisionContext) {
-    this.context = context;
+    this.#givenContext = context;
+    this.#context = contextFor(entry.group, context);
     this.#original = entry;
     this.#entry = entry;
     this.#transient = entry.transient;
@@ -60,6 +63,11 @@ export class DecisionBuilder {
     );
     builder.#original = entry;
     return builder;
+  }
+
+  /** Its settings allow for the stores that the group reports after the records written so far. */
+  get context(): DecisionContext {
+    return this.#context;
   }
 
   /** The entry before the decision. */
@@ -100,6 +108,8 @@ export class DecisionBuilder {
     this.#records ??= [];
     this.#records.push(record);
     this.#entry = apply(this.#entry, record);
+    if (record.type === 'memberMetadata')
+      this.#context = contextFor(this.#entry.group, this.#givenContext);
   }
 
   /** Writes many target records at once. `targetState` must be the result of applying them. */
@@ -169,4 +179,9 @@ export class DecisionBuilder {
     this.#explanation ??= { because: [], lines: [], epochReasons: undefined };
     return this.#explanation;
   }
+}
+
+function contextFor(group: Group | undefined, context: DecisionContext): DecisionContext {
+  const settings = group ? settingsForStores(group, context.settings) : context.settings;
+  return settings === context.settings ? context : { ...context, settings };
 }

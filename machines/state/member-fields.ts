@@ -5,6 +5,7 @@ import { byCodeUnits, JOIN_EPOCH } from '../model/ids.ts';
 import type { CurrentAssignment, Endpoint, Member, MemberMetadata } from '../model/member.ts';
 import type { KeyValue } from '../model/topology.ts';
 import type { Client, HeartbeatRequest } from './commands.ts';
+import { isReportTag } from './reported-stores.ts';
 
 /**
  * Applies a heartbeat's metadata to a member. Null and -1 mean unchanged, except that a join
@@ -93,8 +94,18 @@ const FIELDS: readonly (readonly [string, SameField])[] = [
   ['topology epoch', (a, b) => a.topologyEpoch === b.topologyEpoch],
   ['process', (a, b) => a.processId === b.processId],
   ['endpoint', (a, b) => sameEndpoint(a.userEndpoint, b.userEndpoint)],
-  ['client tags', (a, b) => sameKeyValues(a.clientTags, b.clientTags)],
+  ['client tags', (a, b) => sameTags(a, b, (tag) => !isReportTag(tag))],
+  // No assignor reads the report, so a static member that returns with a new library keeps its tasks.
+  ['reported stores or guarantee', (a, b) => sameTags(a, b, isReportTag)],
 ];
+
+function sameTags(
+  { clientTags: a }: MemberMetadata,
+  { clientTags: b }: MemberMetadata,
+  isCompared: (tag: KeyValue) => boolean,
+): boolean {
+  return a === b || sameKeyValues(a.filter(isCompared), b.filter(isCompared));
+}
 
 export function sameEndpoint(a: Endpoint | null, b: Endpoint | null): boolean {
   return a?.host === b?.host && a?.port === b?.port;

@@ -39,6 +39,12 @@ const NO_STORES: Stores = { unlogged: [], custom: [] };
 const NO_TAGS: readonly KeyValue[] = [];
 
 const cache = new WeakMap<Group['reportCounts'], Movable & { readonly stores: Stores }>();
+const withoutWarmups = new WeakMap<GroupSettings, GroupSettings>();
+
+/** Whether a client tag belongs to the library's report, and not to the application. */
+export function isReportTag({ key }: KeyValue): boolean {
+  return key === GUARANTEE_TAG || key.startsWith(STORE_TAG_PREFIX);
+}
 
 /** Whether the member reports its stores. One with the library of release 0.9.2 does not. */
 export function reportsStores({ clientTags }: Reporter): boolean {
@@ -64,9 +70,10 @@ export function reportedStores({ reportCounts }: Reports): Stores {
 }
 
 /** Returns the reported stores that are not listed as movable. The result is cached for heartbeats. */
-export function unmovableStores(group: Reports, { movableStores }: Movable): Stores {
+export function unmovableStores(group: Reports, settings: Movable): Stores {
   const { reportCounts } = group;
   if (reportCounts.size === 0) return NO_STORES;
+  const { movableStores } = settings;
   const cached = cache.get(reportCounts);
   if (cached !== undefined && cached.movableStores === movableStores) return cached.stores;
   const listed = new Set(movableStores);
@@ -83,6 +90,29 @@ export function unmovableStores(group: Reports, { movableStores }: Movable): Sto
 export function hasUnmovableStore(group: Reports, settings: Movable): boolean {
   const { unlogged, custom } = unmovableStores(group, settings);
   return unlogged.length + custom.length > 0;
+}
+
+/** Whether the group has an unmovable store without a changelog, so that its tasks stay on their processes. */
+export function hasUnloggedStore(group: Reports, settings: Movable): boolean {
+  return unmovableStores(group, settings).unlogged.length > 0;
+}
+
+/** Whether an unmovable custom store rules out warm-ups. It does unless their number was set explicitly. */
+export function forbidsWarmups(group: Reports, settings: GroupSettings): boolean {
+  return (
+    unmovableStores(group, settings).custom.length > 0 && settings.drainWarmupsMax !== undefined
+  );
+}
+
+/** Returns the settings that decisions use. Equal inputs give the same object, which other caches rely on. */
+export function settingsForStores(group: Reports, settings: GroupSettings): GroupSettings {
+  if (!forbidsWarmups(group, settings)) return settings;
+  let restricted = withoutWarmups.get(settings);
+  if (restricted === undefined) {
+    restricted = { ...settings, numWarmupReplicas: 0, drainWarmupsMax: 0 };
+    withoutWarmups.set(settings, restricted);
+  }
+  return restricted;
 }
 
 export type UnmovableStoresText = {

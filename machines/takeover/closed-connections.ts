@@ -28,6 +28,7 @@ import type { Client } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { hasUnloggedStore } from '../state/reported-stores.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
 import { findTaskObstacle, type Reason } from './takeover-obstacles.ts';
 import { examineTasks, UNEXAMINED } from './task-protection.ts';
@@ -170,7 +171,8 @@ function watch(builder: DecisionBuilder, loss: ConnectionLoss): void {
 
 /**
  * Suspects a process that has closed the connections of all its members. A static member keeps its
- * whole session, so the deadline of its process only tells the heirs when to send a heartbeat.
+ * whole session, as does any member of a group with an unmovable store without a changelog. The deadline of
+ * such a process only tells the heirs when to send a heartbeat.
  */
 function findSuspect(
   builder: DecisionBuilder,
@@ -183,9 +185,10 @@ function findSuspect(
     return undefined;
   const memberIds = members.map(({ memberId }) => memberId);
   const isStatic = members.some(({ instanceId }) => instanceId !== null);
-  const timeoutMs = isStatic
-    ? context.settings.sessionTimeoutMs - Math.min(...memberIds.map(silenceMs))
-    : disconnectTimeoutOf(context.settings);
+  const timeoutMs =
+    isStatic || hasUnloggedStore(group, context.settings)
+      ? context.settings.sessionTimeoutMs - Math.min(...memberIds.map(silenceMs))
+      : disconnectTimeoutOf(context.settings);
   return {
     memberIds,
     heirProcessIds: findHeirs(group, members),

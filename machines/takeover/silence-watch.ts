@@ -7,10 +7,10 @@
  * heard since the disturbance.
  */
 
-import { isTakeoverInEffect } from '../model/takeover.ts';
 import { DISTURBING_DELAY_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
 import type { CalmPeriod, SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { isTakeoverInEffect } from '../state/takeover-timeout.ts';
 import { UNEXAMINED } from './task-protection.ts';
 
 /** The disturbance that is recorded when a check runs much later or earlier than scheduled. */

@@ -24,11 +24,12 @@ import { hasTemporarilyLeft } from '../membership/static-member.ts';
 import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
 import { STREAM_THREAD } from '../model/stream-thread.ts';
-import { isStandbyOptional } from '../model/takeover.ts';
 import { intersectTasks, taskKeys } from '../model/task-list.ts';
 import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
 import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { unmovableStores } from '../state/reported-stores.ts';
+import { isStandbyOptional } from '../state/takeover-timeout.ts';
 import { isSampledAfterRecovery, writesOf } from './changelog-samples.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 import { activeTasksOf, findHeirs, statefulTasksOf } from './remove-process.ts';
@@ -60,9 +61,10 @@ type Rule<Process> = (process: Process, view: SilenceView) => Reason | string | 
 
 /**
  * The periodic check examines only overdue processes, and only while the group's timeout is in effect.
- * The first four of these obstacles therefore appear only in the diagnosis.
+ * The first five of these obstacles therefore appear only in the diagnosis.
  */
 const APPLICABILITY_RULES = {
+  unloggedStore,
   // Every process stays during a migration, because the heartbeats of classic members follow their
   // own interval and are not recorded.
   migrating: (_, { group }) => isMigrating(group) && 'the group is migrating',
@@ -155,10 +157,11 @@ const CHANGELOG_RULES = {
 } satisfies Record<string, Rule<ProcessSilence>>;
 
 /**
- * A process without active tasks passes all of these rules but the first: it has no state to wipe, and
+ * A process without active tasks passes all of these rules but the first two: it has no state to wipe, and
  * its share of the target assignment would hold up other moves.
  */
 const TASK_RULES = {
+  unloggedStore,
   topologyNotReady: (_, { transient: { configured } }) =>
     (configured === undefined || configured.problem !== undefined) && 'the topology is not ready',
   noReceiver: ({ members, protection }) =>
@@ -176,6 +179,15 @@ const TASK_RULES = {
     return text && { text, task };
   },
 } satisfies Record<string, Rule<Holdings>>;
+
+/**
+ * A standby has no copy of a store without a changelog, so a process gets its whole session in which to
+ * return with its disk. Its open transaction stays too, because fencing a live producer would wipe that disk's tasks.
+ */
+function unloggedStore(_: unknown, { group, context }: SilenceView): string | false {
+  const [name] = unmovableStores(group, context.settings).unlogged;
+  return name !== undefined && `the store "${name}" has no changelog, so a move would lose it`;
+}
 
 function unheard({ disturbance }: ProcessSilence): string {
   return `it has not been heard since ${disturbance}`;

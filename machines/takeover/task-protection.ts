@@ -6,11 +6,11 @@
  */
 
 import type { Member } from '../model/member.ts';
-import { isStandbyOptional } from '../model/takeover.ts';
 import { NO_TASKS } from '../model/tasks.ts';
 import type { TaskProtection } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { hasReceiver, NO_PROCESSES } from '../state/draining.ts';
+import { isStandbyOptional } from '../state/takeover-timeout.ts';
 import { statefulTasksOf } from './remove-process.ts';
 import { tasksWithoutStandby } from './standby-lag.ts';
 

@@ -20,6 +20,7 @@ import type {
 import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
+import { hasUnloggedStore } from '../state/reported-stores.ts';
 import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { findAffectedMembers } from './affected-members.ts';
 import { deferralRemainingMs, deferStandbys } from './defer-replicas.ts';
@@ -133,6 +134,7 @@ function limitsOf(builder: DecisionBuilder): RefinerLimits {
     flooredIntervalMs: flooredIntervalMs(settings),
     usesPlacementRules: context.behaviour.usesPlacementRules,
     pinnedTasks: pinnedTasks(builder),
+    keepsProcesses: hasUnloggedStore(builder.group, settings),
     defersReplicas: deferralRemainingMs(builder, context) > 0,
   };
 }
@@ -169,6 +171,7 @@ function hasSameInputs(builder: DecisionBuilder, cached: CachedRefinement): bool
     limits.acceptableRecoveryLag === settings.acceptableRecoveryLag &&
     limits.waitMaxMs === waitMaxMsOf(transient, context) &&
     limits.reportIntervalMs === settings.taskOffsetIntervalMs + settings.heartbeatIntervalMs &&
+    limits.keepsProcesses === hasUnloggedStore(group, settings) &&
     limits.defersReplicas === deferralRemainingMs(builder, context) > 0 &&
     limits.nowMs <= context.nowMs
   );

@@ -20,7 +20,6 @@ import { indexedOffsets, NOT_STARTED } from '../model/lag.ts';
 import type { Member } from '../model/member.ts';
 import type { Refinement, Slices } from '../model/refinement.ts';
 import { findRivals } from '../model/stream-thread.ts';
-import { hasStandbyTakeovers } from '../model/takeover.ts';
 import {
   appendTask,
   type MutableTaskList,
@@ -36,6 +35,7 @@ import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { drainingProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { hasStandbyTakeovers } from '../state/takeover-timeout.ts';
 
 type Snapshot = { readonly group: Group; readonly transient: GroupTransientState };
 

@@ -24,6 +24,7 @@ import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
+import { forbidsWarmups } from '../state/reported-stores.ts';
 import { currentRefinement } from './cached-refinement.ts';
 import { deferralRemainingMs, deferredTasks } from './defer-replicas.ts';
 import { countInterruptions } from './interruptions.ts';
@@ -87,6 +88,7 @@ export function advanceEpoch(builder: DecisionBuilder, reason: string): void {
  * to avoid recomputing the refinement on each heartbeat.
  */
 function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | undefined {
+  if (areWarmupsForbidden(builder)) return 'Warm-ups ended because a custom store was reported';
   if (haveSizesArrived(builder)) return 'The changelogs of the moving tasks were measured';
   if (builder.group.state === 'Stable') {
     const hasChanged = hasSliceChanged(builder, memberId) || hasReleasedStandby(builder);
@@ -110,6 +112,12 @@ function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | u
   return canStartWarmup(builder, memberId)
     ? `A warm-up slot became free for ${memberId}`
     : undefined;
+}
+
+/** A restoration beside the running task corrupts a shared store, so this does not wait for a stable group. */
+function areWarmupsForbidden(builder: DecisionBuilder): boolean {
+  const { moves } = frozenAssignment(builder)?.refinement ?? UNREFINED;
+  return moves.length > 0 && forbidsWarmups(builder.group, builder.context.settings);
 }
 
 function haveSizesArrived(builder: DecisionBuilder): boolean {

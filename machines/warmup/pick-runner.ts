@@ -29,7 +29,7 @@ export function pickRunner(
   index: MovementIndex,
   reports: Reports,
   movement: number,
-  { usesPlacementRules, pinnedTasks }: RefinerLimits,
+  { usesPlacementRules, pinnedTasks, keepsProcesses }: RefinerLimits,
 ): Runner {
   if (reports.isHolderRunning(movement)) {
     const isDraining = index.members[index.holders[movement] ?? NONE]?.isDraining === true;
@@ -40,7 +40,8 @@ export function pickRunner(
   const runner = pickBestCopy(index, reports, movement);
   if (typeof runner === 'string' || index.holders[movement] === NONE) return runner;
   const { subtopologyId, partition } = taskOf(index, movement);
-  return pinnedTasks?.has(taskKey(subtopologyId, partition)) === true ? 'holder' : runner;
+  const isPinned = keepsProcesses || pinnedTasks?.has(taskKey(subtopologyId, partition));
+  return isPinned ? 'holder' : runner;
 }
 
 /**

@@ -94,7 +94,7 @@ export function reportDeadlineMs({ limits }: Planner): number {
 /** Returns the member on another process that runs the task in between, or `NONE`. */
 function pickDetour(planner: Planner, movement: number): number {
   const { index, reports, limits } = planner;
-  if (!reports.isHolderRunning(movement)) return NONE;
+  if (limits.keepsProcesses || !reports.isHolderRunning(movement)) return NONE;
   const home = processOf(index, index.holders[movement] ?? NONE);
   const isEligible = (member: number): boolean => {
     const { acceptsNewTasks, reportsOffsets } = index.members[member] as RefinerMember;

@@ -14,6 +14,7 @@ import type { Member } from '../../machines/model/member.ts';
 import { REQUESTED_SHUTDOWN } from '../../machines/model/member-steps.ts';
 import { subtractTasks, taskKeys, unionTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS, ROLES, type Role, type TaskList } from '../../machines/model/tasks.ts';
+import { settingsForStores } from '../../machines/state/reported-stores.ts';
 import { describeTransition } from './describe-transition.ts';
 import { InstanceFailures } from './instance-failures.ts';
 import { generatedIdsIn, isGenerated, MemberNames } from './member-names.ts';
@@ -78,8 +79,9 @@ export class GroupHistory {
     return named;
   }
 
-  pauseContext(groupId: string): PauseContext {
-    const settings = this.#settings.group(groupId);
+  pauseContext(groupId: string, group: Group | undefined): PauseContext {
+    const configured = this.#settings.group(groupId);
+    const settings = group === undefined ? configured : settingsForStores(group, configured);
     const hasPromptReports =
       (this.#tracksLag && settings.numWarmupReplicas > 0) ||
       settings.taskOffsetIntervalMs <= settings.heartbeatIntervalMs;
@@ -219,7 +221,7 @@ export class GroupHistory {
   }
 
   #recordPauses(entry: UnwordedEntry, change: GroupChange): void {
-    this.pauses.record(entry, change, this.pauseContext(entry.groupId));
+    this.pauses.record(entry, change, this.pauseContext(entry.groupId, change.after));
     if (!canRunTasks(change.after)) this.pauses.stop(entry.atMs);
   }
 }

@@ -185,7 +185,7 @@ export class HistoryRecorder implements JournalPort {
     if (history === undefined || view === undefined) return;
     const { pauses } = history;
     const atMs = live.clock.nowMs();
-    const context = history.pauseContext(groupId);
+    const context = history.pauseContext(groupId, view.group);
     pauses.adopt(view, atMs, context);
     pauses.poll(
       view.transient,

@@ -12,16 +12,17 @@ import { formatDuration } from './entry-text.ts';
 import { withNames } from './member-names.ts';
 
 /**
- * A join that removes a member without inheriting its instance id follows a restart. For a classic
- * member, that is a migration step.
+ * A join that removes a member without inheriting its tasks follows a restart. For a classic member,
+ * that is a migration step. A dynamic member has inherited them if the join started no epoch.
  */
 export function removalCause(
   cause: DecisionCause,
   { classic, instanceId }: Member,
-  { after }: GroupChange,
+  { after, epochReasons }: GroupChange,
 ): DecisionCause {
   if (cause !== 'join') return cause;
-  if (classic === undefined) return instanceId === null ? 'process restarted' : cause;
+  if (classic === undefined)
+    return instanceId === null && epochReasons !== undefined ? 'process restarted' : cause;
   return instanceId !== null && after?.staticMembers.has(instanceId) ? cause : 'migration';
 }
 

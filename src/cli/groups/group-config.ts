@@ -3,13 +3,15 @@ import {
   DISCONNECT_TIMEOUT,
   MOVABLE_STORES,
   NUM_STANDBY_REPLICAS,
+  NUM_WARMUP_REPLICAS,
   SILENCED_CAUSES,
   STANDBY_REQUIRED,
   TAKEOVER_TIMEOUT,
 } from '../../../machines/config/streams-group-configs.ts';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
-import { updateReportCounts } from '../../../machines/state/reported-stores.ts';
+import type { Group } from '../../../machines/model/group.ts';
+import { unmovableStores, updateReportCounts } from '../../../machines/state/reported-stores.ts';
 import type { AdminClient, DescribedGroup } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
@@ -78,7 +80,7 @@ export async function configureGroup(
   }
   for (const warning of takeoverWarnings(configs, changes)) io.err(`${warning}\n`);
   if (group.storeWarning !== undefined) io.err(`${escapeLine(group.storeWarning)}\n`);
-  const entries = withAssignorInUse(configs, group);
+  const entries = withUnmovableStores(withAssignorInUse(configs, group), group);
   if (json) io.out(formatJson(entries));
   else {
     const lines = entries.map(({ name, value, source }) => [name, value || '-', source]);
@@ -123,6 +125,7 @@ type InspectedGroup = {
   readonly assignor: string | null;
   readonly hasTopology: boolean;
   readonly isMissing: boolean;
+  readonly members: DescribedGroup['members'];
   readonly storeWarning?: string | undefined;
 };
 
@@ -139,13 +142,14 @@ async function inspectGroup(
 ): Promise<InspectedGroup> {
   try {
     const { group } = await client.describe(groupId, { description: movableStores.length > 0 });
-    const { assignorName, topology } = group;
+    const { assignorName, topology, members } = group;
     const hasTopology = (topology?.subtopologies ?? []).length > 0;
     const storeWarning = findUnknownStores(movableStores, group);
-    return { assignor: assignorName, hasTopology, isMissing: false, storeWarning };
+    return { assignor: assignorName, hasTopology, isMissing: false, members, storeWarning };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return { assignor: null, hasTopology: false, isMissing: error.error === 'GROUP_ID_NOT_FOUND' };
+    const isMissing = error.error === 'GROUP_ID_NOT_FOUND';
+    return { assignor: null, hasTopology: false, isMissing, members: [] };
   }
 }
 
@@ -156,10 +160,7 @@ function findUnknownStores(
   if (listed.length === 0) return undefined;
   const unknown = describeUnknownStores(listed, {
     groupId,
-    reportCounts: members.reduce(
-      (counts, member) => updateReportCounts(counts, undefined, member),
-      PersistentMap.empty<number>(),
-    ),
+    ...countReports(members),
     changelogs: (topology?.subtopologies ?? []).flatMap(({ stateChangelogTopics }) =>
       stateChangelogTopics.map(({ name }) => name),
     ),
@@ -189,6 +190,34 @@ function withAssignorInUse(
     if (source === 'default') return { name, value: inUse, source: TOPOLOGY_DEFAULT };
     return { ...config, source: `${source} (not available; using ${inUse} instead)` };
   });
+}
+
+/** Annotates the settings that a store which is not listed as movable overrides. */
+function withUnmovableStores(
+  configs: readonly ConfigEntry[],
+  { members }: InspectedGroup,
+): readonly ConfigEntry[] {
+  const movableStores = parseList(configs.find(({ name }) => name === MOVABLE_STORES)?.value ?? '');
+  const { unlogged, custom } = unmovableStores(countReports(members), { movableStores });
+  return configs.map((config) => {
+    const { name, value, source } = config;
+    if (name === NUM_WARMUP_REPLICAS && source === 'default' && custom.length > 0)
+      return { name, value: '0', source: 'default for a custom store' };
+    const removesEarly =
+      (name === TAKEOVER_TIMEOUT && Number(value) > 0) ||
+      (name === DISCONNECT_TIMEOUT && Number(value) >= 0);
+    return removesEarly && unlogged.length > 0
+      ? { ...config, source: `${source} (not used; a store has no changelog)` }
+      : config;
+  });
+}
+
+function countReports(members: DescribedGroup['members']): Pick<Group, 'reportCounts'> {
+  const reportCounts = members.reduce(
+    (counts, member) => updateReportCounts(counts, undefined, member),
+    PersistentMap.empty<number>(),
+  );
+  return { reportCounts };
 }
 
 /** Rejects unknown names. Kafka accepts the deletion of an unknown key, which would hide a typo. */

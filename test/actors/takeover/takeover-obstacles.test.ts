@@ -6,6 +6,7 @@ import type {
   MemberTransientState,
   TaskProtection,
 } from '../../../machines/model/transient-state.ts';
+import { updateReportCounts } from '../../../machines/state/reported-stores.ts';
 import {
   measureSilence,
   type ProcessSilence,
@@ -18,6 +19,7 @@ import { freeze } from '../../support/actors/takeover-group.ts';
 import { uuidOf } from '../../support/actors/threaded-group.ts';
 import { startWriting } from '../../support/actors/writing-group.ts';
 import { GROUP_ID } from '../../support/machines/in-memory-coordinator.ts';
+import { UNLOGGED_REPORT } from '../../support/machines/store-reports.ts';
 
 type Facts = SilenceView & {
   readonly process: ProcessSilence;
@@ -91,6 +93,14 @@ const withGrowth = (records: number) =>
 
 /** For each rule, the kinds of evidence to which it applies, and the change of the facts that it detects. */
 const CASES: Record<ObstacleId, readonly [readonly Evidence[], (facts: Facts) => Change]> = {
+  unloggedStore: [
+    BOTH,
+    ({ group: { reportCounts: counts } }) => ({
+      group: {
+        reportCounts: updateReportCounts(counts, undefined, { clientTags: UNLOGGED_REPORT }),
+      },
+    }),
+  ],
   migrating: [
     BOTH,
     () => ({ group: { migration: { phase: 'HandingBack', sinceMs: 0, placeholder: null } } }),

@@ -4,11 +4,11 @@
  */
 
 import { describeStaticLoss } from '../../../../machines/drain/described-stores.ts';
-import { hasStandbyTakeovers } from '../../../../machines/model/takeover.ts';
 import {
   describeUnmovableStores,
   unmovableStores,
 } from '../../../../machines/state/reported-stores.ts';
+import { hasStandbyTakeovers } from '../../../../machines/state/takeover-timeout.ts';
 import { namesOf } from '../../../../machines/topology/conflicts.ts';
 import { describeUnknownStores } from '../../../description/unknown-stores.ts';
 import type { Context, Draft } from './finding.ts';

@@ -1,18 +1,19 @@
 /** The takeover timeout, with which a silent process loses its tasks. See docs/internals/protocol.md#takeovers. */
 
-import type { Group } from './group.ts';
-import type { GroupSettings } from './settings.ts';
+import type { Group } from '../model/group.ts';
+import type { GroupSettings } from '../model/settings.ts';
+import { hasUnloggedStore } from './reported-stores.ts';
 
 /**
  * Whether a group's takeover timeout applies. It is suspended during a topology update, because an old
  * instance could not rejoin after its removal, and the restart of a static canary would undo the update.
+ * Nor does it apply to a group with an unmovable store without a changelog, which a standby lacks.
  */
-export function isTakeoverInEffect(
-  { membersByTopologyEpoch, topology }: Group,
-  { takeoverTimeoutMs }: GroupSettings,
-): boolean {
+export function isTakeoverInEffect(group: Group, settings: GroupSettings): boolean {
+  const { membersByTopologyEpoch, topology } = group;
   return (
-    takeoverTimeoutMs > 0 &&
+    settings.takeoverTimeoutMs > 0 &&
+    !hasUnloggedStore(group, settings) &&
     membersByTopologyEpoch.size === 1 &&
     membersByTopologyEpoch.has(String(topology?.epoch))
   );
