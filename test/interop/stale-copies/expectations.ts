@@ -3,13 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { expect } from 'chai';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import type { ConcurrentTest } from '../lost-state/site.ts';
-import {
-  type ByStore,
-  type Rows,
-  RowsApplication,
-  type Store,
-  type Variant,
-} from './rows-application.ts';
+import { type Rows, RowsApplication, type Store, type Variant } from './rows-application.ts';
 import { DELETED, KEPT, type Outcome, type Scenario } from './scenarios.ts';
 import type { Site } from './site.ts';
 
@@ -88,12 +82,14 @@ export const isDiscarded: Expectation = (app, outcome) => {
 };
 
 /** The copy reads exactly the records that it has missed, and the library says nothing. */
-export const isContinued: Expectation = (app, { rows, expected, restored, unread }) => {
-  for (const store of app.variant.stores) expectRows(rows[store], expected, store);
-  const everyStore: ByStore<number | undefined> = Object.fromEntries(
-    app.variant.stores.map((store) => [store, unread]),
-  );
-  expect(restored, 'the restored records').to.deep.equal(everyStore);
+export const isContinued: Expectation = (app, outcome) => {
+  const { rows, expected, restored, superseded = 0 } = outcome;
+  const unread = outcome.unread ?? expect.fail('The scenario has not counted the new records');
+  for (const store of app.variant.stores) {
+    expectRows(rows[store], expected, store);
+    const message = `the records restored into ${store}`;
+    expect(restored[store], message).to.be.within(unread - superseded, unread);
+  }
   expectVerdicts(app, []);
 };
 

@@ -37,6 +37,8 @@ export type Outcome = {
   readonly restored: ByStore<number>;
   /** The number of records that the copy had yet to read, in a history in which it is not stale. */
   readonly unread?: number;
+  /** How many of those the log cleaner may have removed since they were counted. */
+  readonly superseded?: number;
 };
 export type Scenario = (app: RowsApplication) => Promise<Outcome>;
 
@@ -230,13 +232,7 @@ export const compactionWithinRetention: Scenario = async (app) => {
       (await count('deleted')) === 200;
     await tickUntil(app, 'the compaction', isCompacted);
   });
-  // The cleaner may still remove ticks, so wait until the changelog has come to rest.
-  let length = -1;
-  const isAtRest = async () => {
-    const before = length;
-    length = await changelogLength(app);
-    return length === before;
-  };
-  await app.waitFor('the end of the compaction', isAtRest, 2 * TICK_INTERVAL_MS);
-  return { ...(await returnToCopy(app)), unread: length - Object.keys(KEPT).length };
+  const keys = (await app.changelogKeys(store)).filter((key) => !key.includes('kept'));
+  const superseded = keys.length - new Set(keys).size;
+  return { ...(await returnToCopy(app)), unread: keys.length, superseded };
 };

@@ -54,6 +54,7 @@ import org.apache.kafka.streams.state.WindowStore;
  * deletes a key's row for a null value. {@link RowsClient} runs it with these options:
  *
  * <pre>
+ * name         the name of the thread that starts the instance
  * config       the Streams settings
  * stores       the names of the stores, which also select their kinds, see {@link #topology}
  * input        the topic from which the stores of the tasks are filled
@@ -65,6 +66,7 @@ import org.apache.kafka.streams.state.WindowStore;
 public final class RowsApp {
     private static final Serde<String> TEXT = Serdes.String();
     private static final Duration DAY = Duration.ofDays(1);
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(100);
     private static final String PAUSE_CONFIG = "rows.admin.pause";
 
     private final JsonNode options;
@@ -73,16 +75,23 @@ public final class RowsApp {
     private final Map<String, Long> replicated = new ConcurrentHashMap<>();
     private final List<String> failures = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Void> adminResumed = new CompletableFuture<>();
+    private final Thread starter;
+    private volatile boolean isStartInterrupted;
     private volatile boolean isAdminPaused;
     private volatile KafkaStreams streams;
 
     RowsApp(JsonNode options) {
         this.options = options;
         options.get("stores").forEach(store -> stores.add(store.asText()));
+        starter = new Thread(this::run, options.get("name").asText());
     }
 
-    /** Blocks while the global stores are restored. */
+    /** Returns at once, although Kafka Streams blocks its caller until the global stores are restored. */
     void start() {
+        starter.start();
+    }
+
+    private void run() {
         Properties config = new Properties();
         options.get("config").fields().forEachRemaining(c -> config.put(c.getKey(), c.getValue().asText()));
         config.put("default.key.serde", Serdes.StringSerde.class);
@@ -98,14 +107,20 @@ public final class RowsApp {
             streams.setStandbyUpdateListener(new Restorations());
             streams.start();
         } catch (RuntimeException e) {
-            failures.add(describe(e));
+            if (!isStartInterrupted) failures.add(describe(e));
         }
     }
 
-    /** Leaves the group, so that the next instance need not wait for a session to end. */
-    boolean close() {
-        return streams == null || streams.close(
-            CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP).withTimeout(Duration.ofSeconds(100)));
+    /** Leaves the group, so that the next instance need not wait for a session to end. Interrupts a constructor that has not returned. */
+    boolean close() throws InterruptedException {
+        if (streams == null) {
+            isStartInterrupted = true;
+            starter.interrupt();
+            starter.join(CLOSE_TIMEOUT.toMillis());
+            return !starter.isAlive();
+        }
+        return streams.close(
+            CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP).withTimeout(CLOSE_TIMEOUT));
     }
 
     Map<String, Object> status() {

@@ -50,8 +50,7 @@ public final class RowsClient {
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line; (line = in.readLine()) != null; ) {
             JsonNode command = JSON.readTree(line);
-            // The thread's name attributes the log lines of a constructor to its application.
-            new Thread(() -> client.respond(command), command.path("name").asText("command")).start();
+            new Thread(() -> client.respond(command)).start();
         }
         System.exit(0);
     }
@@ -72,7 +71,7 @@ public final class RowsClient {
             case "start" -> {
                 RowsApp application = new RowsApp(command);
                 applications.put(name, application);
-                new Thread(application::start, name).start();
+                application.start();
             }
             case "status" -> { return applications.get(name).status(); }
             case "rows" -> { return applications.get(name).rows(command.get("keys"), command.path("replicas").asBoolean()); }
