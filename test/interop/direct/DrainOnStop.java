@@ -8,7 +8,7 @@ import java.util.ArrayList;
  * Runs StreamsApp with a shutdown hook that calls Headgate.drain. The first argument has its options, including
  * "drainMs". Each further argument starts another application, which only "onSigterm" drains.
  * With "stays", the hook never closes.
- * With "remains", it closes without leaving the group, as Spring Kafka does. With "onSigterm", the drain
+ * With "remains", it closes without leaving the group, as Spring Kafka does, and with "leaves" it asks to leave. With "onSigterm", the drain
  * precedes the hook, whose call only returns the result.
  */
 public final class DrainOnStop {
@@ -28,7 +28,8 @@ public final class DrainOnStop {
                 .put("ms", (System.nanoTime() - startNanos) / 1_000_000)
                 .putPOJO("metrics", app.metrics("headgate-metrics")));
             while (options.has("stays")) org.apache.kafka.common.utils.Utils.sleep(1_000);
-            if (options.has("remains")) closeAndRemain(app);
+            if (options.has("remains")) close(app, "REMAIN_IN_GROUP");
+            else if (options.has("leaves")) close(app, "LEAVE_GROUP");
             else app.close();
             others.forEach(StreamsApp::close);
             System.out.println(json.createObjectNode().put("event", "closed"));
@@ -38,11 +39,11 @@ public final class DrainOnStop {
         run.invoke(app);
     }
 
-    private static void closeAndRemain(StreamsApp app) {
+    private static void close(StreamsApp app, String operation) {
         try {
             var close = StreamsApp.class.getDeclaredMethod("close", String.class);
             close.setAccessible(true);
-            close.invoke(app, "REMAIN_IN_GROUP");
+            close.invoke(app, operation);
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException(e);
         }

@@ -23,6 +23,8 @@ type Tasks = Readonly<Record<'active' | 'standby' | 'warmup', readonly string[]>
 type Described = { members: readonly { clientId: string; current: Tasks }[] };
 export type ProcessOptions = Options & {
   readonly jar?: string;
+  /** The release of Kafka Streams. */
+  readonly version?: string;
   /** Other applications, which run in the same JVM with one thread each. */
   readonly beside?: DirectApplication | readonly DirectApplication[];
 };
@@ -50,7 +52,7 @@ export class DrainingProcess extends JavaProgram<Line> {
     app: DirectApplication,
     headgate: string,
     name: string,
-    { jar = libraryJar(), beside, ...options }: ProcessOptions = {},
+    { jar = libraryJar(), version = KAFKA_VERSION, beside, ...options }: ProcessOptions = {},
   ): Promise<DrainingProcess> {
     const { folder, brokers } = app.cluster;
     const classes = classesByFolder.get(folder) ?? compile(folder);
@@ -73,6 +75,7 @@ export class DrainingProcess extends JavaProgram<Line> {
       });
     const main = {
       name: 'DrainOnStop',
+      version,
       jars: [jar, await classes],
       jvmOptions: ['-Dorg.slf4j.simpleLogger.log.io.headgate=info'],
     };
