@@ -28,9 +28,8 @@ import type { Client } from '../state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
-import { hasUnloggedStore } from '../state/reported-stores.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
-import { findTaskObstacle, type Reason } from './takeover-obstacles.ts';
+import { findTaskObstacle, findUnloggedStore, type Reason } from './takeover-obstacles.ts';
 import { examineTasks, UNEXAMINED } from './task-protection.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
@@ -185,8 +184,9 @@ function findSuspect(
     return undefined;
   const memberIds = members.map(({ memberId }) => memberId);
   const isStatic = members.some(({ instanceId }) => instanceId !== null);
+  const obstacle = isStatic ? HAS_STATIC_MEMBER : findUnloggedStore(builder);
   const timeoutMs =
-    isStatic || hasUnloggedStore(group, context.settings)
+    obstacle !== undefined
       ? context.settings.sessionTimeoutMs - Math.min(...memberIds.map(silenceMs))
       : disconnectTimeoutOf(context.settings);
   return {
@@ -195,7 +195,7 @@ function findSuspect(
     membersAtClose: transient.members,
     deadlineMs: context.nowMs + timeoutMs,
     checkAtMs: context.nowMs,
-    obstacle: isStatic ? HAS_STATIC_MEMBER : undefined,
+    obstacle,
   };
 }
 

@@ -64,7 +64,7 @@ type Rule<Process> = (process: Process, view: SilenceView) => Reason | string | 
  * The first five of these obstacles therefore appear only in the diagnosis.
  */
 const APPLICABILITY_RULES = {
-  unloggedStore,
+  unloggedStore: (_, view) => findUnloggedStore(view) ?? false,
   // Every process stays during a migration, because the heartbeats of classic members follow their
   // own interval and are not recorded.
   migrating: (_, { group }) => isMigrating(group) && 'the group is migrating',
@@ -161,7 +161,7 @@ const CHANGELOG_RULES = {
  * its share of the target assignment would hold up other moves.
  */
 const TASK_RULES = {
-  unloggedStore,
+  unloggedStore: (_, view) => findUnloggedStore(view) ?? false,
   topologyNotReady: (_, { transient: { configured } }) =>
     (configured === undefined || configured.problem !== undefined) && 'the topology is not ready',
   noReceiver: ({ members, protection }) =>
@@ -184,9 +184,11 @@ const TASK_RULES = {
  * A standby has no copy of a store without a changelog, so a process gets its whole session in which to
  * return with its disk. Its open transaction stays too, because fencing a live producer would wipe that disk's tasks.
  */
-function unloggedStore(_: unknown, { group, context }: SilenceView): string | false {
+export function findUnloggedStore({ group, context }: SilenceView): string | undefined {
   const [name] = unmovableStores(group, context.settings).unlogged;
-  return name !== undefined && `the store "${name}" has no changelog, so a move would lose it`;
+  return name === undefined
+    ? undefined
+    : `the store "${name}" has no changelog, so a move would lose it`;
 }
 
 function unheard({ disturbance }: ProcessSilence): string {

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { RestartingGroup, type Shape, type Stop } from '../support/actors/restarting-group.ts';
 import { uuidOf } from '../support/actors/threaded-group.ts';
+import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { storeReport } from '../support/machines/store-reports.ts';
 import {
   STATEFUL,
@@ -127,6 +128,9 @@ describe('a process with a store without a changelog', () => {
     await group.stop('c', 'killed');
     await group.run(39_000);
     expect(group.stored.members.size).to.equal(5);
+    expect(
+      group.harness.router.view(GROUP_ID)?.transient.connectionLoss?.suspect?.obstacle,
+    ).to.equal('the store "counts" has no changelog, so a move would lose it');
     await group.run(7_000);
     expect(group.activeTasks('a', 'b')).to.have.length(7);
   });

@@ -4,6 +4,7 @@ import { ClientConnection } from '../../../src/client/connection.ts';
 import { ScriptedMember } from '../../../src/client/member.ts';
 import { formatHostPort } from '../../../src/lib/host-port.ts';
 import { FakeIo } from '../../support/fake-io.ts';
+import { storeReport } from '../../support/machines/store-reports.ts';
 import { startInProcess } from '../../support/server/in-process-server.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -204,6 +205,32 @@ describe('headgate groups against a coordinator', () => {
   it('describe says how to find out why a group is NotReady', async () => {
     await io.run('groups', 'describe', 'stuck', ...bootstrap());
     expect(io.output).to.contain('Add --admin HOST:PORT to see the reason');
+  });
+
+  it('config shows which settings an unmovable store overrides', async () => {
+    const opened = connection ?? expect.fail('The connection is not open');
+    const clientTags = storeReport({ counts: 'unlogged', shared: 'custom' });
+    const link = {
+      request: (api, fields) => opened.request(api, { ...fields, clientTags }),
+    } as ClientConnection;
+    const member = new ScriptedMember(link, { groupId: 'unmovable', topics: ['in'] });
+    await member.join();
+    const set = (setting: string) =>
+      io.run('groups', 'config', 'unmovable', `--set=streams.${setting}`, ...bootstrap());
+    await set('takeover.timeout.ms=4000');
+    expect(io.output)
+      .to.match(/streams.num.warmup.replicas +0 +default for a custom store\n/)
+      .and.match(
+        /streams.disconnect.timeout.ms +10000 +default \(not used; a store has no changelog\)\n/,
+      )
+      .and.match(
+        /streams.takeover.timeout.ms +4000 +group \(not used; a store has no changelog\)\n/,
+      );
+    await set('movable.stores=counts,shared');
+    expect(io.output)
+      .to.match(/streams.num.warmup.replicas +2 +default\n/)
+      .and.not.contain('not used');
+    await member.leave();
   });
 
   it('config notes that a group does not exist', async () => {

@@ -54,6 +54,15 @@ describe('a move between two threads of a process', () => {
     ]);
   });
 
+  it('takes no detour if the task would lose a store on another process', () => {
+    const movesOf = (keepsProcesses: boolean) =>
+      plan({ A1: RUNS, A2: GETS, B: STANDBY }, { keepsProcesses }).moves;
+    expect([false, true].map(movesOf)).to.deep.equal([
+      ['0_0 to B, caughtUp'],
+      ['0_0 stays A1, sameThread'],
+    ]);
+  });
+
   it('waits for a report from the new thread before it takes a detour', () => {
     const { moves } = plan({ A1: RUNS, A2: GETS, B: STANDBY }, { nowMs: 9999 });
     expect(moves).to.deep.equal(['0_0 stays A1, sameThread']);

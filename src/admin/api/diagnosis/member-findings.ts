@@ -9,6 +9,7 @@ import { presenceOf } from '../../../../machines/model/presence.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { flooredIntervalMs } from '../../../../machines/model/timing.ts';
+import { hasUnloggedStore } from '../../../../machines/state/reported-stores.ts';
 import { isStandbyOptional } from '../../../../machines/state/takeover-timeout.ts';
 import { takeoverTimeoutOf } from '../../../../machines/takeover/false-removals.ts';
 import { statefulTasksOf } from '../../../../machines/takeover/remove-process.ts';
@@ -174,6 +175,7 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   );
   const wouldStandbyHelp =
     lacksStandbys &&
+    !hasUnloggedStore(group, context.settings) &&
     deferralRemainingMs(context, context) === 0 &&
     members.every(({ instanceId }) => instanceId === null) &&
     statefulTasksOf(members, transient.configured).length > 0;
