@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { ASSIGNORS } from '../../machines/model/assignors.ts';
 import { RestartingGroup, type Shape, type Stop } from '../support/actors/restarting-group.ts';
-import { uuidOf } from '../support/actors/threaded-group.ts';
+import { startGroup, uuidOf } from '../support/actors/threaded-group.ts';
 import { GROUP_ID } from '../support/machines/in-memory-coordinator.ts';
 import { storeReport } from '../support/machines/store-reports.ts';
 import {
@@ -217,6 +217,48 @@ describe('a process with a store without a changelog', () => {
     await group.run(30_000);
     expect([...new Set(group.errors)]).to.deep.equal(['c UNRELEASED_INSTANCE_ID']);
     expect([...group.stored.members.keys()]).to.deep.equal(memberIds);
+  });
+
+  it('keeps the tasks that it restores, which a standby would otherwise take', async () => {
+    const hasMoves = async (movableStores: readonly string[]) => {
+      const group = await RestartingGroup.start({
+        ...SHAPE,
+        isStatic: true,
+        settings: { movableStores },
+      });
+      await group.stop('a', 'clean');
+      group.launch('a', { restoresForMs: 30_000 });
+      await group.run(30_000);
+      return group.moves.length > 0;
+    };
+    expect([await hasMoves([]), await hasMoves(['counts'])]).to.deep.equal([false, true]);
+  });
+
+  it('is journaled as a restart in which no task moves', async () => {
+    const group = await startGroup(undefined, { hasThreadIds: true });
+    const eventCount = group.events().length;
+    await group.close('a1');
+    group.add('a2', 'a1', { clientTags: SHAPE.clientTags ?? [] });
+    await group.run(6_000);
+    expect(group.removals()).to.deep.equal([['a1 replaced']]);
+    expect(
+      group
+        .events()
+        .slice(eventCount)
+        .map(({ type }) => type),
+    ).to.not.include('tasksMoved');
+    expect(group.activeTasks('a2')).to.deep.equal(group.activeTasks('a1'));
+  });
+
+  it('is not called safe to stop by a check of a drain, even after it has left', async () => {
+    const group = await RestartingGroup.start({ ...SHAPE, isStatic: true });
+    await group.stop('a', 'clean');
+    const { harness } = group;
+    const check = () =>
+      harness.settle(harness.router.drains.progress(GROUP_ID, { processIds: [uuidOf('a')] }));
+    expect(await check()).to.include({ kind: 'refused', reason: 'unmovableStore' });
+    harness.settings = { ...harness.settings, movableStores: ['counts'] };
+    expect(await check()).to.include({ kind: 'progress', isSafe: true });
   });
 
   it('adds a thread without a wait', async () => {

@@ -3,6 +3,7 @@ import { findObstacle } from '../../../machines/balancing/eligibility.ts';
 import { refuseIfUnsafe } from '../../../machines/drain/drain.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import type { KeyValue } from '../../../machines/model/topology.ts';
+import { GroupHistory } from '../../../src/history/group-history.ts';
 import { DrainFixture } from '../../support/machines/drain-fixture.ts';
 import { CUSTOM_REPORT, UNLOGGED_REPORT } from '../../support/machines/store-reports.ts';
 import { writeTasks } from '../../support/machines/task-notation.ts';
@@ -119,11 +120,21 @@ describe('the warm-ups of a group with a custom store', () => {
     expect(fixture.runWithLag(LAG, 'A', 'B', 'C').group.holders.warmup.size).to.equal(2);
     for (const name of ['A', 'C']) fixture.leave(name, { instanceId: name, memberEpoch: -2 });
     fixture.join('A', { with: { instanceId: 'A', clientTags: CUSTOM_REPORT } });
+    expect(fixture.activeOf('A'), 'the tasks in the response to that join').to.equal('0:[0-1]');
     fixture.runWithLag(LAG, 'A', 'B');
     // The other replica waits for its promotion, and its task does not run meanwhile.
     const { active, warmup } = fixture.member('B').assigned;
     expect([active, warmup].map(writeTasks)).to.deep.equal(['0:[2]', '0:[5]']);
     expect(['A', 'C'].map((name) => fixture.activeOf(name))).to.deep.equal(['0:[0-1]', '0:[3-5]']);
+  });
+
+  it('are not expected by the history, which then gets no prompt reports', () => {
+    const hasPromptReports = [CUSTOM_REPORT, UNLOGGED_REPORT].map((report) => {
+      const { group, coordinator } = start(report);
+      const history = new GroupHistory({ group: () => coordinator.settings }, true);
+      return history.pauseContext(group.groupId, group).hasPromptReports;
+    });
+    expect(hasPromptReports).to.deep.equal([false, true]);
   });
 
   it('end when the store is taken off the list', () => {

@@ -110,7 +110,9 @@ export async function startGroup(memberIds = ['a1', 'b1', 'c1'], options: Option
     add(
       memberId: string,
       clientId = memberId,
-      fields = isStatic || memberId === options.staticId ? { instanceId: memberId } : {},
+      fields: Partial<HeartbeatRequest> = isStatic || memberId === options.staticId
+        ? { instanceId: memberId }
+        : {},
     ): void {
       const process = memberId.charAt(0);
       const { hasThreadIds } = options;
