@@ -15,6 +15,7 @@ import { PARTITIONS, streamsJoin } from '../support/migration/scripted-members.t
 import type { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { type Build, SERVER_WAIT } from './build.ts';
+import { RESOURCE_TYPE } from './scenario.ts';
 import { readRoutes } from './server-probes.ts';
 import { keysOf, type Probe } from './snapshot.ts';
 import { withGateway } from './stored-data.ts';
@@ -130,6 +131,7 @@ function observeMember(build: Build, isLending: boolean) {
           placeholder,
           ...views,
           ...(!isLending && { drain: await observeDrain(client, memberEpoch) }),
+          ...(!isLending && { stores: await observeStores(client) }),
         };
       },
     ),
@@ -171,6 +173,29 @@ async function observeDrain(client: WireClient, memberEpoch: number) {
     draining,
     safe: await changeFrom(draining, staying),
     ...(seen.has(DRAINING_AND_PROTECTED) && { protected: DRAINING_AND_PROTECTED }),
+  };
+}
+
+/** Returns the field with the movable stores, and those that a report adds to the command in a refused drain. */
+async function observeStores(client: WireClient) {
+  const configs = [{ name: 'streams.movable.stores', value: 'a,b' }];
+  const resources = [{ resourceType: RESOURCE_TYPE.group, resourceName: 'g', configs }];
+  await client.call('IncrementalAlterConfigs', 1, { resources });
+  const clientTags = [
+    { key: 'headgate.processing.guarantee', value: 'exactly_once_v2' },
+    { key: 'headgate.store.c', value: 'unlogged' },
+    { key: 'headgate.store.d', value: 'custom' },
+  ];
+  const join = { ...streamsJoin({ processId: 'r' }), memberId: 'o', clientTags };
+  const { response, fields } = await exchange(client, join, LIBRARY_TAGS);
+  const drain = await exchange(
+    client,
+    { memberId: 'o', memberEpoch: response.memberEpoch },
+    DRAIN_TAGS,
+  );
+  return {
+    movable: fields,
+    toList: /stores=([a-d,]+)$/.exec(Buffer.from(drain.fields, 'hex').toString())?.[1],
   };
 }
 
