@@ -18,6 +18,8 @@ import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
+import org.apache.kafka.common.requests.StreamsGroupHeartbeatRequest;
+import org.apache.kafka.common.requests.StreamsGroupHeartbeatResponse;
 import org.apache.kafka.common.utils.Timer;
 
 /** Routes the group requests of a main consumer, times its heartbeats and checks its identity. */
@@ -37,6 +39,7 @@ final class ConsumerRouter extends Router {
   private final BooleanSupplier isUnsubscribing;
   private final Runnable makeCommitDue;
   private final int topologyEpoch;
+  private final StoreReport stores;
   private int heartbeatsInFlight;
   private boolean isChecking;
   private long checkedAtMs;
@@ -50,7 +53,8 @@ final class ConsumerRouter extends Router {
       CoordinatorRequestManager coordinatorManager,
       BooleanSupplier isUnsubscribing,
       Runnable makeCommitDue,
-      int topologyEpoch) {
+      int topologyEpoch,
+      StoreReport stores) {
     super(client, member, servers);
     this.monitor = monitor;
     this.heartbeatTimer = heartbeatTimer;
@@ -58,6 +62,7 @@ final class ConsumerRouter extends Router {
     this.isUnsubscribing = isUnsubscribing;
     this.makeCommitDue = makeCommitDue;
     this.topologyEpoch = topologyEpoch;
+    this.stores = stores;
   }
 
   @Override
@@ -73,7 +78,7 @@ final class ConsumerRouter extends Router {
   void route(ClientRequest request, long nowMs) {
     switch (request.apiKey()) {
       case STREAMS_GROUP_HEARTBEAT:
-        sendHeartbeat(Requests.observed(request, this::hideFencingOfLeavingMember), nowMs);
+        routeHeartbeat(Requests.observed(request, this::hideFencingOfLeavingMember), nowMs);
         break;
       case OFFSET_COMMIT:
         commitOffsets(request, nowMs);
@@ -248,14 +253,22 @@ final class ConsumerRouter extends Router {
     }
   }
 
-  private void sendHeartbeat(ClientRequest request, long nowMs) {
+  private void routeHeartbeat(ClientRequest request, long nowMs) {
     StreamsGroupHeartbeatRequestData data =
         (StreamsGroupHeartbeatRequestData) Requests.inspect(request).data();
     if (data.memberEpoch() > 0 && member.state() == Member.State.FENCED) {
       respond(Requests.error(request, Errors.UNKNOWN_MEMBER_ID, nowMs));
-      return;
+    } else if (data.memberEpoch() < 0 && member.staysInGroup) {
+      withholdLeave(request, data, nowMs);
+    } else {
+      sendHeartbeat(request, data, nowMs);
     }
+  }
+
+  private void sendHeartbeat(
+      ClientRequest request, StreamsGroupHeartbeatRequestData data, long nowMs) {
     if (data.topology() != null) {
+      data.setClientTags(stores.addTo(data.clientTags()));
       data.topology().setEpoch(topologyEpoch);
       member.cluster.setTopology(data.topology());
     }
@@ -273,6 +286,7 @@ final class ConsumerRouter extends Router {
             response -> {
               heartbeatsInFlight--;
               if (response.hasResponse()) {
+                stores.received(bodyOf(response));
                 handlers.accept(bodyOf(response));
                 monitor.answered(bodyOf(response));
               }
@@ -281,6 +295,25 @@ final class ConsumerRouter extends Router {
     if (data.memberEpoch() < 0 && !member.hasJoined() && !member.cluster.hasFoundHeadgate()) {
       headgate.withdraw(ConsumerRouter::isHeartbeat, unsent -> Requests.retryLater(unsent, nowMs));
     }
+  }
+
+  /**
+   * Answers the leave of a dynamic member, and makes that of a static one temporary. The option
+   * REMAIN_IN_GROUP would do the same, but the consumer ignores it before Kafka 4.4.
+   */
+  private void withholdLeave(
+      ClientRequest request, StreamsGroupHeartbeatRequestData leave, long nowMs) {
+    if (leave.instanceId() != null) {
+      leave.setMemberEpoch(StreamsGroupHeartbeatRequest.LEAVE_GROUP_STATIC_MEMBER_EPOCH);
+      sendHeartbeat(request, leave, nowMs);
+      return;
+    }
+    member.sending(leave);
+    StreamsGroupHeartbeatResponseData left =
+        new StreamsGroupHeartbeatResponseData()
+            .setMemberId(leave.memberId())
+            .setMemberEpoch(leave.memberEpoch());
+    respond(Requests.response(request, new StreamsGroupHeartbeatResponse(left), nowMs));
   }
 
   private void addTags(List<RawTaggedField> fields, boolean asksForDrain) {

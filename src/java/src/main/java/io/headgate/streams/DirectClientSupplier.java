@@ -76,6 +76,7 @@ public final class DirectClientSupplier implements KafkaClientSupplier, Configur
       producer.close();
       throw e;
     }
+    member.isExactlyOnce = isTransactional;
     AWAITING_CONSUMER.set(member);
     return producer;
   }
@@ -93,7 +94,7 @@ public final class DirectClientSupplier implements KafkaClientSupplier, Configur
 
   @Override
   public Consumer<byte[], byte[]> getGlobalConsumer(Map<String, Object> config) {
-    return supplier.getGlobalConsumer(config);
+    return InstanceStores.awaitThreads(supplier.getGlobalConsumer(config));
   }
 
   @Override

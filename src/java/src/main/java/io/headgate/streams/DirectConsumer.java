@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
@@ -31,6 +32,7 @@ public final class DirectConsumer extends ConsumerWrapper {
   private final AtomicBoolean isUnsubscribing = new AtomicBoolean();
   private Member member;
   private int topologyEpoch;
+  private InstanceStores stores;
 
   /** Null until the first poll, because another thread creates the consumer. */
   private volatile Thread streamThread;
@@ -51,6 +53,10 @@ public final class DirectConsumer extends ConsumerWrapper {
           DirectConfig.parseServers(config.get(Headgate.BOOTSTRAP_SERVERS_CONFIG));
       String groupId = String.valueOf(config.get(ConsumerConfig.GROUP_ID_CONFIG));
       topologyEpoch = DirectConfig.topologyEpoch(config);
+      StreamsRebalanceData topology = rebalanceData.orElseThrow(DirectConfig::classicProtocol);
+      stores =
+          InstanceStores.attach(
+              new StateInternals(config), topology, groupId, member.isExactlyOnce);
       OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
       CoordinatorRequestManager coordinatorManager = KafkaInternals.coordinatorManager(consumer);
@@ -68,7 +74,8 @@ public final class DirectConsumer extends ConsumerWrapper {
                 coordinatorManager,
                 isUnsubscribing::get,
                 makeCommitDue,
-                topologyEpoch);
+                topologyEpoch,
+                stores.report);
           });
       Drain.register(member);
     } catch (RuntimeException e) {
@@ -93,7 +100,10 @@ public final class DirectConsumer extends ConsumerWrapper {
     boolean isTooShort =
         timeout.compareTo(POLL_MIN_OUTSIDE_GROUP) < 0 && !member.state().isInGroup();
     try {
-      return super.poll(isTooShort ? POLL_MIN_OUTSIDE_GROUP : timeout);
+      ConsumerRecords<byte[], byte[]> records =
+          super.poll(isTooShort ? POLL_MIN_OUTSIDE_GROUP : timeout);
+      stores.copies.polled(records);
+      return records;
     } catch (TopicAuthorizationException e) {
       // Only an error from the consumer's metadata names topics. Headgate checks the same right,
       // and either rejects the join or lets a topology update wait for it.
@@ -145,6 +155,17 @@ public final class DirectConsumer extends ConsumerWrapper {
         if (state != Member.State.HELD) throw e;
       }
     }
+  }
+
+  /**
+   * A leave would move the tasks away from the only copy of a store. A thread that ends alone still
+   * leaves, so that the process's other threads need not wait for its session to end.
+   */
+  @Override
+  public void close(CloseOptions options) {
+    stores.copies.closing();
+    member.staysInGroup = stores.report.hasOnlyCopy() && StateInternals.isInstanceClosing();
+    super.close(options);
   }
 
   @Override

@@ -36,7 +36,9 @@ import org.apache.kafka.streams.processor.internals.StreamTask;
 import org.apache.kafka.streams.processor.internals.StreamThread;
 import org.apache.kafka.streams.processor.internals.Task;
 
-/** All access to the private fields and settings of Kafka's clients. */
+/**
+ * Access to the private fields and settings of Kafka's clients. See also {@link StateInternals}.
+ */
 final class KafkaInternals {
   static final String CONSUMER_WRAPPER_CONFIG = "__internal.consumer.wrapper__";
 
@@ -131,7 +133,7 @@ final class KafkaInternals {
    */
   static List<String> missingNames() {
     List<String> missing = new ArrayList<>();
-    if (!hasWrapperConfig()) {
+    if (!hasInternalConfig(CONSUMER_WRAPPER_CONFIG)) {
       missing.add("the config " + CONSUMER_WRAPPER_CONFIG);
     }
     checkField(missing, boolean.class, StreamThread.class, "eosEnabled");
@@ -148,17 +150,16 @@ final class KafkaInternals {
     return missing;
   }
 
-  /** Kafka ignores an unknown config, so the application would use the broker's coordinator. */
-  private static boolean hasWrapperConfig() {
+  /** Kafka ignores an unknown config, so one that it has renamed would fail in silence. */
+  static boolean hasInternalConfig(String name) {
     return Arrays.stream(StreamsConfig.InternalConfig.class.getDeclaredFields())
         .filter(field -> Modifier.isStatic(field.getModifiers()) && field.trySetAccessible())
-        .anyMatch(field -> CONSUMER_WRAPPER_CONFIG.equals(read(null, field)));
+        .anyMatch(field -> name.equals(read(null, field)));
   }
 
-  private static void checkField(
-      List<String> missing, Class<?> type, Class<?> owner, String... names) {
+  static void checkField(List<String> missing, Class<?> type, Class<?> owner, String... names) {
     Field field = findField(owner, names);
-    if (field == null || field.getType() != type) {
+    if (field == null || !type.isAssignableFrom(field.getType())) {
       missing.add(owner.getName() + "." + names[0] + " of type " + type.getSimpleName());
     }
   }
@@ -256,11 +257,11 @@ final class KafkaInternals {
     return field(TxnOffsetCommitRequestData.class, GENERATION_NAMES);
   }
 
-  private static Object proxy(Class<?> type, InvocationHandler handler) {
+  static Object proxy(Class<?> type, InvocationHandler handler) {
     return Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, handler);
   }
 
-  private static Field field(Class<?> owner, String... names) {
+  static Field field(Class<?> owner, String... names) {
     Field found = findField(owner, names);
     if (found == null) {
       throw unsupported(owner.getSimpleName() + "." + names[0], null);
@@ -279,7 +280,7 @@ final class KafkaInternals {
     return found != null && found.trySetAccessible() ? found : null;
   }
 
-  private static Object read(Object owner, String name) {
+  static Object read(Object owner, String name) {
     Object value = read(owner, field(owner.getClass(), name));
     if (value == null) {
       throw unsupported(owner.getClass().getSimpleName() + "." + name, null);
@@ -295,7 +296,7 @@ final class KafkaInternals {
     }
   }
 
-  private static void write(Object owner, Field field, Object value) {
+  static void write(Object owner, Field field, Object value) {
     try {
       field.set(owner, value);
     } catch (IllegalAccessException e) {

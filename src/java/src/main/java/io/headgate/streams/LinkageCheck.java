@@ -79,6 +79,7 @@ final class LinkageCheck {
     try {
       pools.forEach(this::checkClass);
       missing.addAll(KafkaInternals.missingNames());
+      missing.addAll(StateInternals.missingNames());
     } catch (LinkageError e) {
       // A class of the library does not load without a class of Kafka, which the error names.
       missing.add(e.toString());

@@ -58,6 +58,12 @@ final class Member {
   final KnownCluster cluster = new KnownCluster();
   final ThreadActivity activity;
 
+  /** Whether the thread's producer is transactional. */
+  volatile boolean isExactlyOnce;
+
+  /** Set if the member is closing, and must keep its tasks for its process's next run. */
+  volatile boolean staysInGroup;
+
   private final String threadName;
   private final long waitMaxMs;
   private final LongSupplier monotonicMs;

@@ -106,6 +106,26 @@ final class LinkageCheckTest {
     assertStops(CreateApplication.class, expected);
   }
 
+  @ParameterizedTest
+  @CsvSource({
+    "__reference.container.instance__, the config __reference.container.instance__",
+    "topologyMetadata, TaskManager.topologyMetadata",
+    "stateDirectory, TaskManager.stateDirectory",
+    "changelogReader, TaskManager.changelogReader",
+    "stateDir, StateDirectory.stateDir",
+    "lockedTasksToOwner, StateDirectory.lockedTasksToOwner",
+    "adminClient, StoreChangelogReader.adminClient",
+    "restoreConsumer, StoreChangelogReader.restoreConsumer",
+    "changelogs, StoreChangelogReader.changelogs",
+    "stateManager, ChangelogMetadata.stateManager",
+    "streamsMetrics, StreamThread.streamsMetrics",
+    "changelogOffsets, ProcessorStateManager.changelogOffsets()",
+  })
+  void namesWhatTheGuardOfStoresLacks(String name, String expected) {
+    rename(name);
+    assertStops(Configure.class, expected);
+  }
+
   @Test
   void namesEverythingThatATestedReleaseLacks() throws IOException {
     setVersion("4.4.7");

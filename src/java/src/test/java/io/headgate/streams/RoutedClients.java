@@ -65,6 +65,7 @@ abstract class RoutedClients {
   final CoordinatorRequestManager coordinatorManager =
       new CoordinatorRequestManager(new LogContext(), 100, 1_000, "app");
   final List<ClientResponse> responses = new ArrayList<>();
+  final StoreReport stores = new StoreReport("app", false, Set.of("counts"), Set.of("rows"));
   boolean isUnsubscribing;
 
   /** When the router last made the thread's commit due. */
@@ -80,7 +81,8 @@ abstract class RoutedClients {
           coordinatorManager,
           () -> isUnsubscribing,
           () -> commitDueAtMs = network.nowMs,
-          TOPOLOGY_EPOCH);
+          TOPOLOGY_EPOCH,
+          stores);
   final KafkaClient consumer = FakeNetwork.clientOf(router);
   final KafkaClient producer =
       FakeNetwork.clientOf(

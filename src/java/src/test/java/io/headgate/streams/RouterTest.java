@@ -38,10 +38,11 @@ final class RouterTest extends RoutedClients {
   }
 
   @Test
-  void sendsHeartbeatsToHeadgateWithOnlyTheTagAdded() {
+  void sendsAJoinToHeadgateWithOnlyTheTagAndTheReportAdded() {
     Sent sent = send(consumer, heartbeat(0));
     StreamsGroupHeartbeatRequestData expected = heartbeat(0).build().data();
     expected.unknownTaggedFields().add(new RawTaggedField(10_000, new byte[] {1}));
+    expected.setClientTags(stores.addTo(null));
     assertEquals("hg1", sent.host);
     assertEquals(expected, sent.body.data());
   }

@@ -1,0 +1,62 @@
+package io.headgate.streams;
+
+import io.headgate.streams.stores.LocalCopies;
+import io.headgate.streams.stores.StoreSurvey;
+import java.lang.ref.WeakReference;
+import java.util.Map;
+import java.util.WeakHashMap;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
+
+/** What the stream threads of one KafkaStreams share about its stores. */
+final class InstanceStores {
+  /** By state directory. Each value refers to its key, so only the threads hold it strongly. */
+  private static final Map<Object, WeakReference<InstanceStores>> INSTANCES = new WeakHashMap<>();
+
+  /** Kafka Streams creates the global consumer and then the stream threads, on one thread. */
+  private static final ThreadLocal<Consumer<byte[], byte[]>> GLOBAL_CONSUMER = new ThreadLocal<>();
+
+  final StoreReport report;
+  final LocalCopies copies;
+
+  private InstanceStores(
+      StateInternals state, StreamsRebalanceData topology, String groupId, boolean isExactlyOnce) {
+    StoreSurvey survey = state.survey(topology);
+    report = new StoreReport(groupId, isExactlyOnce, survey.unlogged(), survey.custom());
+    copies =
+        new LocalCopies(
+            survey, state.directory(), state.admin(), groupId, isExactlyOnce, report::isMovable);
+    Consumer<byte[], byte[]> global = GLOBAL_CONSUMER.get();
+    GLOBAL_CONSUMER.remove();
+    if (global != null && state.hasGlobalStores()) {
+      copies.checkGlobalStores(global);
+    }
+  }
+
+  static Consumer<byte[], byte[]> awaitThreads(Consumer<byte[], byte[]> globalConsumer) {
+    GLOBAL_CONSUMER.set(globalConsumer);
+    return globalConsumer;
+  }
+
+  /** Guards the restorations of the stream thread that the calling thread is creating. */
+  static InstanceStores attach(
+      StateInternals state, StreamsRebalanceData topology, String groupId, boolean isExactlyOnce) {
+    InstanceStores stores = find(state.instanceKey());
+    if (stores == null) {
+      // No lock is held here, because the check of the global stores can wait for the brokers.
+      stores = new InstanceStores(state, topology, groupId, isExactlyOnce);
+      remember(state.instanceKey(), stores);
+    }
+    state.guardRestorations(stores.copies);
+    return stores;
+  }
+
+  private static synchronized InstanceStores find(Object key) {
+    WeakReference<InstanceStores> known = INSTANCES.get(key);
+    return known == null ? null : known.get();
+  }
+
+  private static synchronized void remember(Object key, InstanceStores stores) {
+    INSTANCES.put(key, new WeakReference<>(stores));
+  }
+}

@@ -1,0 +1,175 @@
+package io.headgate.streams;
+
+import static io.headgate.streams.KafkaInternals.checkField;
+import static io.headgate.streams.KafkaInternals.field;
+import static io.headgate.streams.KafkaInternals.forward;
+import static io.headgate.streams.KafkaInternals.proxy;
+import static io.headgate.streams.KafkaInternals.read;
+import static io.headgate.streams.KafkaInternals.write;
+
+import io.headgate.streams.stores.LocalCopies;
+import io.headgate.streams.stores.RestoreGuard;
+import io.headgate.streams.stores.StoreSurvey;
+import java.io.File;
+import java.lang.reflect.InvocationHandler;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.processor.TaskId;
+import org.apache.kafka.streams.processor.internals.ChangelogReader;
+import org.apache.kafka.streams.processor.internals.ProcessorStateManager;
+import org.apache.kafka.streams.processor.internals.ProcessorTopology;
+import org.apache.kafka.streams.processor.internals.StateDirectory;
+import org.apache.kafka.streams.processor.internals.StoreChangelogReader;
+import org.apache.kafka.streams.processor.internals.StreamThread;
+import org.apache.kafka.streams.processor.internals.TaskManager;
+import org.apache.kafka.streams.processor.internals.TopologyMetadata;
+import org.apache.kafka.streams.processor.internals.assignment.ReferenceContainer;
+import org.apache.kafka.streams.processor.internals.metrics.StreamsMetricsImpl;
+
+/** All access to the private parts of Kafka Streams that lead to a stream thread's stores. */
+final class StateInternals {
+  private static final String REFERENCES_CONFIG =
+      StreamsConfig.InternalConfig.REFERENCE_CONTAINER_PARTITION_ASSIGNOR;
+
+  private final ReferenceContainer references;
+  private final TopologyMetadata topologies;
+  private final StateDirectory directory;
+
+  /** Follows the main consumer's config, while Kafka Streams creates that consumer. */
+  StateInternals(Map<String, Object> consumerConfig) {
+    references = (ReferenceContainer) consumerConfig.get(REFERENCES_CONFIG);
+    topologies = (TopologyMetadata) read(references.taskManager, "topologyMetadata");
+    directory = (StateDirectory) read(references.taskManager, "stateDirectory");
+  }
+
+  /** Returns the names that this class needs and Kafka lacks. */
+  static List<String> missingNames() {
+    List<String> missing = new ArrayList<>();
+    if (!KafkaInternals.hasInternalConfig(REFERENCES_CONFIG)) {
+      missing.add("the config " + REFERENCES_CONFIG);
+    }
+    checkField(missing, TopologyMetadata.class, TaskManager.class, "topologyMetadata");
+    checkField(missing, StateDirectory.class, TaskManager.class, "stateDirectory");
+    checkField(missing, ChangelogReader.class, TaskManager.class, "changelogReader");
+    checkField(missing, File.class, StateDirectory.class, "stateDir");
+    checkField(missing, Map.class, StateDirectory.class, "lockedTasksToOwner");
+    checkField(missing, Admin.class, StoreChangelogReader.class, "adminClient");
+    checkField(missing, Consumer.class, StoreChangelogReader.class, "restoreConsumer");
+    checkField(missing, Map.class, StoreChangelogReader.class, "changelogs");
+    checkField(missing, StreamsMetricsImpl.class, StreamThread.class, "streamsMetrics");
+    String metadata = StoreChangelogReader.class.getName() + "$ChangelogMetadata";
+    try {
+      Class<?> owner = Class.forName(metadata, false, StoreChangelogReader.class.getClassLoader());
+      checkField(missing, ProcessorStateManager.class, owner, "stateManager");
+    } catch (ClassNotFoundException e) {
+      missing.add(metadata);
+    }
+    return missing;
+  }
+
+  /**
+   * Whether the calling stream thread ends because its application was closed. It can also end
+   * alone, or after an error. A thread has no other reference to its application than this metric.
+   */
+  static boolean isInstanceClosing() {
+    if (!KafkaInternals.isStreamThread()) {
+      return false;
+    }
+    String closing = KafkaStreams.State.PENDING_SHUTDOWN.name();
+    return ((StreamsMetricsImpl) read(Thread.currentThread(), "streamsMetrics"))
+        .metrics().values().stream()
+            .filter(metric -> metric.metricName().name().equals("state"))
+            .filter(metric -> metric.metricName().group().equals("stream-metrics"))
+            .anyMatch(metric -> closing.equals(String.valueOf(metric.metricValue())));
+  }
+
+  /** Returns an object that the threads of one KafkaStreams share. */
+  Object instanceKey() {
+    return directory;
+  }
+
+  Admin admin() {
+    return references.adminClient;
+  }
+
+  boolean hasGlobalStores() {
+    return topologies.hasGlobalTopology();
+  }
+
+  @SuppressWarnings("unchecked")
+  LocalCopies.Directory directory() {
+    return new LocalCopies.Directory(
+        ((File) read(directory, "stateDir")).toPath(),
+        directory,
+        (Map<TaskId, Thread>) read(directory, "lockedTasksToOwner"));
+  }
+
+  StoreSurvey survey(StreamsRebalanceData topology) {
+    Map<Integer, ProcessorTopology> subtopologies = new HashMap<>();
+    Map<String, Map<String, String>> topicConfigs = new HashMap<>();
+    topology
+        .subtopologies()
+        .forEach(
+            (name, subtopology) -> {
+              int id = Integer.parseInt(name);
+              subtopologies.put(id, topologies.buildSubtopology(new TaskId(id, 0)));
+              subtopology
+                  .stateChangelogTopics()
+                  .forEach((topic, info) -> topicConfigs.put(topic, info.topicConfigs()));
+            });
+    ProcessorTopology global = hasGlobalStores() ? topologies.globalTaskTopology() : null;
+    return new StoreSurvey(subtopologies, global, topicConfigs);
+  }
+
+  /** Puts a guard between the thread's changelog reader and its two clients. */
+  @SuppressWarnings("unchecked")
+  void guardRestorations(LocalCopies copies) {
+    Object reader = read(references.taskManager, "changelogReader");
+    Consumer<byte[], byte[]> consumer = (Consumer<byte[], byte[]>) read(reader, "restoreConsumer");
+    Admin admin = (Admin) read(reader, "adminClient");
+    Map<?, ?> changelogs = (Map<?, ?>) read(reader, "changelogs");
+    RestoreGuard guard =
+        new RestoreGuard(
+            copies,
+            consumer,
+            partition ->
+                ((ProcessorStateManager) read(changelogs.get(partition), "stateManager"))
+                    .changelogOffsets()
+                    .get(partition));
+    InvocationHandler guardedConsumer =
+        (proxy, method, args) -> {
+          if (method.getName().equals("poll")) {
+            return guard.poll(() -> consumer.poll((Duration) args[0]));
+          }
+          if (method.getName().equals("assign")) {
+            guard.assigning((Collection<TopicPartition>) args[0]);
+          } else if (method.getName().equals("unsubscribe")) {
+            guard.assigning(List.of());
+          }
+          return forward(consumer, method, args);
+        };
+    InvocationHandler guardedAdmin =
+        (proxy, method, args) -> {
+          Object result = forward(admin, method, args);
+          if (method.getName().equals("listOffsets")) {
+            guard.awaitLookups(((Map<TopicPartition, ?>) args[0]).keySet());
+          }
+          return result;
+        };
+    write(
+        reader,
+        field(reader.getClass(), "restoreConsumer"),
+        proxy(Consumer.class, guardedConsumer));
+    write(reader, field(reader.getClass(), "adminClient"), proxy(Admin.class, guardedAdmin));
+  }
+}

@@ -1,0 +1,116 @@
+package io.headgate.streams;
+
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.KeyValue;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
+import org.apache.kafka.common.protocol.Errors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tells Headgate about the stores that a drain would damage, and learns which of them the operator
+ * has listed as movable. All threads of one KafkaStreams share it. See docs/stores.md.
+ */
+final class StoreReport {
+  private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
+  private static final String GUARANTEE_TAG = "headgate.processing.guarantee";
+  private static final String STORE_TAG_PREFIX = "headgate.store.";
+
+  private final String groupId;
+  private final boolean isExactlyOnce;
+  private final Set<String> unlogged;
+  private final Set<String> custom;
+
+  /** The group's {@code streams.movable.stores}. It is null until Headgate has answered. */
+  private volatile List<String> movable;
+
+  StoreReport(String groupId, boolean isExactlyOnce, Set<String> unlogged, Set<String> custom) {
+    this.groupId = groupId;
+    this.isExactlyOnce = isExactlyOnce;
+    this.unlogged = unlogged;
+    this.custom = custom;
+  }
+
+  /** Adds the report to the client tags of a join, which Headgate stores with the member. */
+  List<KeyValue> addTo(List<KeyValue> clientTags) {
+    List<KeyValue> tags = new ArrayList<>(clientTags == null ? List.of() : clientTags);
+    tags.removeIf(tag -> tag.key().equals(GUARANTEE_TAG) || tag.key().startsWith(STORE_TAG_PREFIX));
+    tags.add(tag(GUARANTEE_TAG, isExactlyOnce ? "exactly_once_v2" : "at_least_once"));
+    unlogged.forEach(name -> tags.add(tag(STORE_TAG_PREFIX + name, "unlogged")));
+    custom.forEach(name -> tags.add(tag(STORE_TAG_PREFIX + name, "custom")));
+    return tags;
+  }
+
+  private static KeyValue tag(String key, String value) {
+    return new KeyValue().setKey(key).setValue(value);
+  }
+
+  synchronized void received(StreamsGroupHeartbeatResponseData response) {
+    if (response.errorCode() != Errors.NONE.code() || response.memberEpoch() <= 0) {
+      return;
+    }
+    byte[] field = Tags.find(response.unknownTaggedFields(), Tags.MOVABLE_STORES);
+    List<String> names =
+        field == null ? List.of() : List.of(new String(field, StandardCharsets.UTF_8).split(","));
+    if (!names.equals(movable)) {
+      movable = names;
+      warnOfUnmovable();
+    }
+  }
+
+  boolean isMovable(String store) {
+    List<String> names = movable;
+    return names != null && names.contains(store);
+  }
+
+  /** Whether the instance's disk has the only copy of a store that must not be lost. */
+  boolean hasOnlyCopy() {
+    return !unlogged.stream().allMatch(this::isMovable);
+  }
+
+  private void warnOfUnmovable() {
+    List<String> causes = new ArrayList<>();
+    List<String> conditions = new ArrayList<>();
+    if (hasOnlyCopy()) {
+      causes.add("a move would lose its stores without a changelog (" + unmovable(unlogged) + ")");
+      conditions.add("such a store may be lost");
+    }
+    if (!custom.stream().allMatch(this::isMovable)) {
+      causes.add(
+          "a warm-up would corrupt its custom stores ("
+              + unmovable(custom)
+              + ") if instances share a database");
+      conditions.add("each instance has its own copy of a custom store");
+    }
+    if (causes.isEmpty()) {
+      return;
+    }
+    Set<String> names = new LinkedHashSet<>(movable);
+    names.addAll(unlogged);
+    names.addAll(custom);
+    LOG.warn(
+        "[{}] This application cannot be drained, because {}. If {}, allow drains with: headgate"
+            + " groups config {} --set {}",
+        groupId,
+        String.join(", and ", causes),
+        String.join(" and ", conditions),
+        quoteForShell(groupId),
+        quoteForShell("streams.movable.stores=" + String.join(",", names)));
+  }
+
+  private String unmovable(Set<String> stores) {
+    return stores.stream()
+        .filter(name -> !isMovable(name))
+        .map(name -> "\"" + name + "\"")
+        .collect(Collectors.joining(", "));
+  }
+
+  private static String quoteForShell(String word) {
+    return word.matches("[\\w./:,=-]+") ? word : "'" + word.replace("'", "'\"'\"'") + "'";
+  }
+}

@@ -1,0 +1,66 @@
+package io.headgate.streams.stores;
+
+import java.util.Map;
+import org.apache.kafka.common.config.TopicConfig;
+
+/** What the brokers have said about one partition of a changelog. */
+final class Changelog {
+  private static final String DEFAULT_DELETE_RETENTION_MS = "86400000";
+
+  /** When the requests were sent. */
+  final long askedAtMs;
+
+  /** Null if the brokers did not tell. */
+  final String topicId;
+
+  final long startOffset;
+
+  /** The high watermark, or -1 if the brokers did not tell. */
+  final long endOffset;
+
+  /**
+   * The offset from which a missing record means nothing. The log's last offset is in the active
+   * segment, which is never compacted, so it is a transaction marker if it is missing. An input
+   * restores a store only up to the committed offset.
+   */
+  final long checkedUpTo;
+
+  /** The topic's {@code cleanup.policy}, or null if it is unknown. */
+  final String policy;
+
+  final long deleteRetentionMs;
+
+  Changelog(
+      long askedAtMs,
+      String topicId,
+      long startOffset,
+      long endOffset,
+      long committedOffset,
+      Map<String, String> configs) {
+    this.askedAtMs = askedAtMs;
+    this.topicId = topicId;
+    this.startOffset = startOffset;
+    this.endOffset = endOffset;
+    checkedUpTo = Math.min(endOffset - 1, committedOffset);
+    policy = configs.get(TopicConfig.CLEANUP_POLICY_CONFIG);
+    String retention = TopicConfig.DELETE_RETENTION_MS_CONFIG;
+    deleteRetentionMs =
+        Long.parseLong(configs.getOrDefault(retention, DEFAULT_DELETE_RETENTION_MS).trim());
+  }
+
+  boolean mayBeCompacted() {
+    return policy == null || policy.contains(TopicConfig.CLEANUP_POLICY_COMPACT);
+  }
+
+  /** Returns why the topic may lack rows of a table, or null if it has them all. */
+  String describeIncompleteness() {
+    if (policy == null) {
+      return "whose cleanup.policy cannot be read without DESCRIBE_CONFIGS";
+    }
+    if (policy.contains(TopicConfig.CLEANUP_POLICY_DELETE)) {
+      return "whose cleanup.policy includes delete";
+    }
+    // Compaction never moves the start of a log, so an earlier policy has deleted these records.
+    return startOffset > 0 ? "whose first " + startOffset + " offsets have been deleted" : null;
+  }
+}

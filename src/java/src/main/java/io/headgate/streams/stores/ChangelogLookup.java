@@ -1,0 +1,153 @@
+package io.headgate.streams.stores;
+
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.Config;
+import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
+import org.apache.kafka.clients.admin.ListOffsetsResult;
+import org.apache.kafka.clients.admin.OffsetSpec;
+import org.apache.kafka.clients.admin.TopicDescription;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.KafkaFuture;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.RetriableException;
+
+/**
+ * One round of concurrent requests about some changelogs. A result fails if the brokers may answer
+ * later. What they refuse to tell is unknown.
+ */
+final class ChangelogLookup {
+  private final long askedAtMs = System.currentTimeMillis();
+  private final StoreSurvey survey;
+  private final Map<String, KafkaFuture<TopicDescription>> descriptions;
+  private final Map<ConfigResource, KafkaFuture<Config>> configs;
+  private final ListOffsetsResult starts;
+  private final ListOffsetsResult ends;
+
+  /** Null if no changelog is an input of a task. */
+  private final KafkaFuture<Map<TopicPartition, OffsetAndMetadata>> committed;
+
+  ChangelogLookup(Admin admin, String groupId, StoreSurvey survey, Set<TopicPartition> partitions) {
+    this.survey = survey;
+    Set<String> topics = partitions.stream().map(TopicPartition::topic).collect(Collectors.toSet());
+    descriptions = admin.describeTopics(topics).topicNameValues();
+    List<ConfigResource> resources = new ArrayList<>();
+    topics.forEach(topic -> resources.add(resourceOf(topic)));
+    configs = admin.describeConfigs(resources).values();
+    starts = admin.listOffsets(specs(partitions, OffsetSpec.earliest()));
+    ends = admin.listOffsets(specs(partitions, OffsetSpec.latest()));
+    List<TopicPartition> inputs =
+        partitions.stream().filter(this::isTaskInput).collect(Collectors.toList());
+    ListConsumerGroupOffsetsSpec spec = new ListConsumerGroupOffsetsSpec().topicPartitions(inputs);
+    committed =
+        inputs.isEmpty()
+            ? null
+            : admin
+                .listConsumerGroupOffsets(Map.of(groupId, spec))
+                .partitionsToOffsetAndMetadata(groupId);
+  }
+
+  /** Returns the results for some of the partitions, which need not wait for the others. */
+  CompletableFuture<Map<TopicPartition, Changelog>> results(Collection<TopicPartition> partitions) {
+    Map<TopicPartition, CompletableFuture<Changelog>> pending = new HashMap<>();
+    partitions.forEach(partition -> pending.put(partition, result(partition)));
+    return CompletableFuture.allOf(pending.values().toArray(CompletableFuture<?>[]::new))
+        .thenApply(
+            done ->
+                partitions.stream()
+                    .collect(Collectors.toMap(Function.identity(), p -> pending.get(p).join())));
+  }
+
+  CompletableFuture<Changelog> result(TopicPartition partition) {
+    return orNull(descriptions.get(partition.topic()))
+        .thenCompose(description -> complete(partition, description));
+  }
+
+  private CompletableFuture<Changelog> complete(TopicPartition partition, TopicDescription topic) {
+    // A global topic can be created again with fewer partitions, whose offsets never arrive.
+    boolean exists = topic != null && partition.partition() < topic.partitions().size();
+    CompletableFuture<Long> start = exists ? offset(starts, partition) : known(-1L);
+    CompletableFuture<Long> end = exists ? offset(ends, partition) : known(-1L);
+    CompletableFuture<Long> limit = committedOffset(partition);
+    CompletableFuture<Map<String, String>> config = configsOf(partition.topic());
+    Uuid id = topic == null ? null : topic.topicId();
+    String topicId = id == null || id.equals(Uuid.ZERO_UUID) ? null : id.toString();
+    return CompletableFuture.allOf(start, end, limit, config)
+        .thenApply(
+            done ->
+                new Changelog(
+                    askedAtMs, topicId, start.join(), end.join(), limit.join(), config.join()));
+  }
+
+  private CompletableFuture<Long> committedOffset(TopicPartition partition) {
+    if (!isTaskInput(partition)) {
+      return known(Long.MAX_VALUE);
+    }
+    return orNull(committed.thenApply(offsets -> offsets.get(partition)))
+        .thenApply(commit -> commit == null ? 0 : commit.offset());
+  }
+
+  /** The topology's own configs stand in for those that the application may not read. */
+  private CompletableFuture<Map<String, String>> configsOf(String topic) {
+    Store store = survey.storeOf(topic);
+    return orNull(configs.get(resourceOf(topic)))
+        .thenApply(
+            config -> {
+              if (config == null) {
+                return store.isChangelogInput ? Map.of() : store.declaredConfigs;
+              }
+              Map<String, String> values = new HashMap<>();
+              config.entries().forEach(entry -> values.put(entry.name(), entry.value()));
+              values.values().removeIf(value -> value == null);
+              return values;
+            });
+  }
+
+  private boolean isTaskInput(TopicPartition partition) {
+    return survey.storeOf(partition.topic()).isChangelogInput
+        && !survey.taskOf(partition).equals(StoreSurvey.GLOBAL);
+  }
+
+  private static CompletableFuture<Long> offset(
+      ListOffsetsResult result, TopicPartition partition) {
+    return orNull(result.partitionResult(partition))
+        .thenApply(info -> info == null ? -1 : info.offset());
+  }
+
+  private static <T> CompletableFuture<T> orNull(KafkaFuture<T> request) {
+    CompletableFuture<T> result = new CompletableFuture<>();
+    request.whenComplete(
+        (value, failure) -> {
+          Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+          if (cause instanceof RetriableException) {
+            result.completeExceptionally(cause);
+          } else {
+            result.complete(value);
+          }
+        });
+    return result;
+  }
+
+  private static <T> CompletableFuture<T> known(T value) {
+    return CompletableFuture.completedFuture(value);
+  }
+
+  private static ConfigResource resourceOf(String topic) {
+    return new ConfigResource(ConfigResource.Type.TOPIC, topic);
+  }
+
+  private static Map<TopicPartition, OffsetSpec> specs(Set<TopicPartition> keys, OffsetSpec spec) {
+    return keys.stream().collect(Collectors.toMap(Function.identity(), partition -> spec));
+  }
+}

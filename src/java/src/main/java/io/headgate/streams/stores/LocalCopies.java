@@ -1,0 +1,208 @@
+package io.headgate.streams.stores;
+
+import io.headgate.streams.Headgate;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.streams.processor.TaskId;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Decides what happens to a local copy that may be stale, for all threads of one KafkaStreams.
+ *
+ * <p>Kafka continues a copy from its offset, however old it is. If the changelog has lost a
+ * tombstone since, the deleted row comes back. If the changelog was created again, the offset means
+ * nothing. {@link RestoreGuard} finds such copies of tasks, and {@link GlobalCheck} those of the
+ * global stores. See docs/stores.md.
+ */
+public final class LocalCopies {
+  private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
+  private static final long EXPIRY_INTERVAL_MS = 3_600_000;
+
+  final Path root;
+  final StoreSurvey survey;
+  final StampFiles stamps;
+  final CopyFolders folders;
+  final StampSampler sampler;
+
+  /** Starts a lookup of some changelogs. */
+  final Function<Set<TopicPartition>, ChangelogLookup> lookUp;
+
+  private final SetAsideCopies setAside;
+  private final Predicate<String> mayBeWiped;
+  private final boolean isExactlyOnce;
+  private volatile long expiredAtMs;
+
+  /** The state directory of a KafkaStreams. */
+  public static final class Directory {
+    final Path root;
+    final Object lock;
+    final Map<TaskId, Thread> owners;
+
+    /**
+     * Describes the directory.
+     *
+     * @param root the directory of the application
+     * @param lock the monitor without which no thread can lock a task
+     * @param owners the thread that has locked each open task
+     */
+    public Directory(Path root, Object lock, Map<TaskId, Thread> owners) {
+      this.root = root;
+      this.lock = lock;
+      this.owners = owners;
+    }
+  }
+
+  /**
+   * Finishes the deletions of an earlier run. Kafka must not have opened any store yet.
+   *
+   * @param survey the application's stores
+   * @param directory its state directory
+   * @param admin its admin client
+   * @param groupId its id
+   * @param isExactlyOnce whether Kafka wipes all stores of a task that the library rejects
+   * @param isMovable whether a store is listed in {@code streams.movable.stores}
+   */
+  public LocalCopies(
+      StoreSurvey survey,
+      Directory directory,
+      Admin admin,
+      String groupId,
+      boolean isExactlyOnce,
+      Predicate<String> isMovable) {
+    this.survey = survey;
+    this.isExactlyOnce = isExactlyOnce;
+    mayBeWiped = isMovable;
+    root = directory.root;
+    lookUp = partitions -> new ChangelogLookup(admin, groupId, survey, partitions);
+    stamps = new StampFiles(root, survey);
+    folders = new CopyFolders(root, survey, stamps, directory.lock, directory.owners);
+    sampler = new StampSampler(survey, stamps, directory.owners, admin, lookUp);
+    setAside = new SetAsideCopies(root);
+    folders.sweep();
+  }
+
+  /**
+   * Discards the copy of the global stores if it may be stale, and waits for the brokers to tell.
+   *
+   * @param consumer the global consumer, whose thread has not started
+   */
+  public void checkGlobalStores(Consumer<byte[], byte[]> consumer) {
+    new GlobalCheck(this, consumer).run();
+    folders.sweep();
+  }
+
+  /**
+   * Does the work of a stream thread between its batches. Kafka Streams polls after it has closed a
+   * rejected task, and before it opens that task again.
+   *
+   * @param records the result of the main consumer's poll
+   */
+  public void polled(ConsumerRecords<?, ?> records) {
+    folders.sweep();
+    long nowMs = System.currentTimeMillis();
+    sampler.polled(records, nowMs);
+    if (Math.abs(nowMs - expiredAtMs) >= EXPIRY_INTERVAL_MS) {
+      expiredAtMs = nowMs;
+      setAside.deleteExpired(nowMs);
+    }
+  }
+
+  /** Completes the stamps of a stream thread that has closed its tasks. */
+  public void closing() {
+    sampler.closing();
+  }
+
+  /** Returns a changelog that is not the one from which its copy was made, or null. */
+  TopicPartition findRecreated(Map<TopicPartition, Changelog> changelogs) {
+    for (Map.Entry<TopicPartition, Changelog> entry : changelogs.entrySet()) {
+      CopyStamp stamp = stamps.read(entry.getKey());
+      if (stamp != null && stamp.isOfAnotherTopic(entry.getValue())) {
+        return entry.getKey();
+      }
+    }
+    return null;
+  }
+
+  /** Sets a task's copy aside and condemns it, unless it must be kept. */
+  void rejectRecreated(TopicPartition partition, Map<TopicPartition, Changelog> changelogs) {
+    TaskId task = survey.taskOf(partition);
+    Path directory = CopyFolders.directoryOf(root, task);
+    String cause = "topic " + partition.topic() + " was deleted and created again";
+    String obstacle = findObstacle(task, changelogs);
+    CopyStamp stamp = stamps.read(partition);
+    if (obstacle == null && stamp != null) {
+      try {
+        LOG.warn(
+            "The local copy in {} may be the only state that is left of {}. It is set aside in {}"
+                + " for {} days, and you can delete it sooner.",
+            directory,
+            partition.topic(),
+            setAside.save(directory, stamp.topicId()),
+            SetAsideCopies.LIFETIME.toDays());
+      } catch (IOException e) {
+        obstacle = "it cannot be set aside (" + e + ")";
+      }
+    }
+    conclude(task, cause, obstacle);
+  }
+
+  /** Condemns a task's copy, unless it must be kept. */
+  void rejectGap(TopicPartition partition, long offset, Map<TopicPartition, Changelog> changelogs) {
+    TaskId task = survey.taskOf(partition);
+    String cause =
+        String.format(
+            "it has yet to read offset %d of %s, which holds no record and may be older than"
+                + " delete.retention.ms (%d), so compaction may have removed a deletion",
+            offset, partition, changelogs.get(partition).deleteRetentionMs);
+    conclude(task, cause, findObstacle(task, changelogs));
+  }
+
+  private void conclude(TaskId task, String cause, String obstacle) {
+    Path directory = CopyFolders.directoryOf(root, task);
+    if (obstacle == null) {
+      LOG.warn("The local copy in {} is discarded and restored, because {}.", directory, cause);
+      folders.condemn(task);
+    } else {
+      LOG.warn(
+          "The local copy in {} may be stale, but is kept, because {}. It may have rows that were"
+              + " deleted, or lack others: {}. To restore it anyway, stop the instance and delete"
+              + " that directory.",
+          directory,
+          obstacle,
+          cause);
+    }
+  }
+
+  /** Returns why a restoration would not bring back all stores of a directory, or null. */
+  private String findObstacle(TaskId task, Map<TopicPartition, Changelog> changelogs) {
+    for (Store store : survey.persistentStoresOf(task)) {
+      if (store.isCustom) {
+        return "its store \"" + store.name + "\" is none of Kafka's";
+      }
+      if (store.changelog == null && isExactlyOnce && !mayBeWiped.test(store.name)) {
+        return "Kafka would also wipe its store \""
+            + store.name
+            + "\", which has no changelog and is not in streams.movable.stores";
+      }
+    }
+    for (Map.Entry<TopicPartition, Changelog> entry : changelogs.entrySet()) {
+      Store store = survey.storeOf(entry.getKey().topic());
+      String incompleteness = store.isWindowed ? null : entry.getValue().describeIncompleteness();
+      if (incompleteness != null) {
+        return String.format(
+            "its store \"%s\" would be restored from %s, %s",
+            store.name, store.changelog, incompleteness);
+      }
+    }
+    return null;
+  }
+}

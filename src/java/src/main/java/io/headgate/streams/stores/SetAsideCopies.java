@@ -1,0 +1,119 @@
+package io.headgate.streams.stores;
+
+import io.headgate.streams.Headgate;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.FileTime;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import org.apache.kafka.common.utils.Utils;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Keeps the copies of changelogs that were created again, which may be the only state that is left.
+ *
+ * <p>Under exactly-once, Kafka wipes a rejected task as it closes it, so the copy must be saved
+ * while its stores are open. Nothing writes to them then, but RocksDB may be compacting its files.
+ * A snapshot is consistent if no MANIFEST has changed while it was taken.
+ */
+final class SetAsideCopies {
+  static final Duration LIFETIME = Duration.ofDays(7);
+
+  private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
+  private static final int ATTEMPTS_MAX = 20;
+
+  private final Path folder;
+
+  SetAsideCopies(Path root) {
+    folder = root.resolve("headgate-set-aside");
+  }
+
+  /**
+   * Returns the place of the saved directory. Its name has the topic id, so no other replaces it.
+   */
+  synchronized Path save(Path directory, String formerTopicId) throws IOException {
+    Path target = folder.resolve(directory.getFileName() + "-" + formerTopicId);
+    Path partial = target.resolveSibling(target.getFileName() + ".partial");
+    Files.createDirectories(folder);
+    try {
+      for (int attempt = 0; !Files.exists(target); attempt++) {
+        if (attempt == ATTEMPTS_MAX) {
+          throw new IOException("RocksDB kept changing the files in " + directory);
+        }
+        Utils.delete(partial.toFile());
+        Map<Path, Long> manifests = manifestSizes(directory);
+        snapshot(directory, partial);
+        if (manifests.equals(manifestSizes(directory))) {
+          Files.setLastModifiedTime(partial, FileTime.fromMillis(System.currentTimeMillis()));
+          Files.move(partial, target, StandardCopyOption.ATOMIC_MOVE);
+        }
+      }
+      return target;
+    } finally {
+      Utils.delete(partial.toFile());
+    }
+  }
+
+  synchronized void deleteExpired(long nowMs) {
+    for (Path copy : CopyFolders.list(folder)) {
+      try {
+        if (nowMs - Files.getLastModifiedTime(copy).toMillis() > LIFETIME.toMillis()) {
+          Utils.delete(copy.toFile());
+          LOG.info("Deleted {}, which was set aside over {} days ago.", copy, LIFETIME.toDays());
+        }
+      } catch (IOException e) {
+        LOG.warn("Cannot delete {}, which was set aside. Delete it by hand.", copy, e);
+      }
+    }
+    // This fails unless the folder is empty. KafkaStreams.cleanUp() would warn of an empty one.
+    folder.toFile().delete();
+  }
+
+  private static void snapshot(Path source, Path target) throws IOException {
+    if (Files.isDirectory(source)) {
+      Files.createDirectory(target);
+      for (Path entry : CopyFolders.list(source)) {
+        snapshot(entry, target.resolve(entry.getFileName()));
+      }
+      return;
+    }
+    // Closing any descriptor of the file LOCK would release RocksDB's lock on it.
+    if (source.endsWith("LOCK")) {
+      return;
+    }
+    try {
+      if (!source.toString().endsWith(".sst") || !link(source, target)) {
+        Files.copy(source, target);
+      }
+    } catch (NoSuchFileException e) {
+      LOG.debug("RocksDB has deleted {} during the snapshot.", source);
+    }
+  }
+
+  /** An SST file never changes, so a link saves its copy. Some network volumes have no links. */
+  private static boolean link(Path source, Path target) {
+    try {
+      Files.createLink(target, source);
+      return true;
+    } catch (IOException | UnsupportedOperationException e) {
+      return false;
+    }
+  }
+
+  private static Map<Path, Long> manifestSizes(Path directory) {
+    Map<Path, Long> sizes = new HashMap<>();
+    for (Path entry : CopyFolders.list(directory)) {
+      if (Files.isDirectory(entry)) {
+        sizes.putAll(manifestSizes(entry));
+      } else if (entry.getFileName().toString().startsWith("MANIFEST")) {
+        sizes.put(entry, entry.toFile().length());
+      }
+    }
+    return sizes;
+  }
+}

@@ -1,0 +1,175 @@
+package io.headgate.streams.stores;
+
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.TopicDescription;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.streams.processor.TaskId;
+
+/**
+ * Stamps the open copies, and adds samples to their stamps. It never waits for the brokers.
+ *
+ * <p>A task's stamps are written by the stream thread that has locked the task. Only that thread
+ * can wipe the task's directory, and a file that appeared meanwhile would make the wipe fail.
+ */
+final class StampSampler {
+  private static final long TICK_MS = 200;
+  private static final long RETRY_MS = 5_000;
+
+  /** Samples that expire within seconds would only load the brokers and the disk. */
+  private static final long INTERVAL_MIN_MS = 1_000;
+
+  private static final long INTERVAL_WITHOUT_USE_MS = 60_000;
+
+  private static final class Schedule {
+    long dueAtMs;
+    CompletableFuture<Changelog> lookup;
+  }
+
+  /** What one stream thread knows. */
+  private static final class ThreadState {
+    long tickedAtMs;
+
+    /** For each input that is a changelog, the offset after the last record that was consumed. */
+    final Map<TopicPartition, Long> consumed = new HashMap<>();
+
+    final Map<TopicPartition, Long> positions = new HashMap<>();
+  }
+
+  private final StoreSurvey survey;
+  private final StampFiles stamps;
+  private final Map<TaskId, Thread> owners;
+  private final Admin admin;
+  private final Function<Set<TopicPartition>, ChangelogLookup> lookUp;
+  private final Map<TopicPartition, Schedule> schedules = new ConcurrentHashMap<>();
+  private final Map<Thread, ThreadState> threads = new ConcurrentHashMap<>();
+
+  /** The global topics whose partitions are not scheduled yet. */
+  private final Set<String> globalTopics;
+
+  private long globalDueAtMs;
+
+  StampSampler(
+      StoreSurvey survey,
+      StampFiles stamps,
+      Map<TaskId, Thread> owners,
+      Admin admin,
+      Function<Set<TopicPartition>, ChangelogLookup> lookUp) {
+    this.survey = survey;
+    this.stamps = stamps;
+    this.owners = owners;
+    this.admin = admin;
+    this.lookUp = lookUp;
+    globalTopics =
+        survey.changelogsOf(StoreSurvey.GLOBAL).stream()
+            .map(TopicPartition::topic)
+            .collect(Collectors.toCollection(ConcurrentHashMap::newKeySet));
+  }
+
+  /** Samples a changelog at once, and then for as long as its copy stays open. */
+  void opened(TopicPartition partition) {
+    schedules.put(partition, new Schedule());
+  }
+
+  void polled(ConsumerRecords<?, ?> records, long nowMs) {
+    ThreadState thread = threads.computeIfAbsent(Thread.currentThread(), key -> new ThreadState());
+    followInputs(thread, records);
+    if (Math.abs(nowMs - thread.tickedAtMs) >= TICK_MS) {
+      thread.tickedAtMs = nowMs;
+      tick(nowMs);
+    }
+  }
+
+  /**
+   * A table's copy ends at its last record, but its committed offset passes the transaction markers
+   * after that record. They must not look like records that the copy has missed.
+   */
+  private void followInputs(ThreadState thread, ConsumerRecords<?, ?> records) {
+    records
+        .nextOffsets()
+        .forEach(
+            (partition, next) -> {
+              if (survey.storeOf(partition.topic()) == null) {
+                return;
+              }
+              List<? extends ConsumerRecord<?, ?>> batch = records.records(partition);
+              if (!batch.isEmpty()) {
+                thread.consumed.put(partition, batch.get(batch.size() - 1).offset() + 1);
+              }
+              thread.positions.put(partition, next.offset());
+            });
+  }
+
+  void closing() {
+    ThreadState thread = threads.remove(Thread.currentThread());
+    if (thread != null) {
+      thread.consumed.forEach(
+          (input, from) -> stamps.setEmpty(input, from, thread.positions.get(input)));
+    }
+  }
+
+  private synchronized void tick(long nowMs) {
+    findGlobalPartitions(nowMs);
+    Map<TopicPartition, Schedule> due = new HashMap<>();
+    schedules.forEach(
+        (partition, schedule) -> {
+          TaskId task = survey.taskOf(partition);
+          Thread owner =
+              task.equals(StoreSurvey.GLOBAL) ? Thread.currentThread() : owners.get(task);
+          if (owner == null) {
+            schedules.remove(partition, schedule);
+          } else if (owner == Thread.currentThread() && advance(partition, schedule, nowMs)) {
+            due.put(partition, schedule);
+          }
+        });
+    if (!due.isEmpty()) {
+      ChangelogLookup lookup = lookUp.apply(new HashSet<>(due.keySet()));
+      due.forEach((partition, schedule) -> schedule.lookup = lookup.result(partition));
+    }
+  }
+
+  /** Stores the result of a finished lookup, and returns whether the next one is due. */
+  private boolean advance(TopicPartition partition, Schedule schedule, long nowMs) {
+    if (schedule.lookup == null) {
+      return nowMs >= schedule.dueAtMs;
+    }
+    if (schedule.lookup.isDone()) {
+      long delayMs = RETRY_MS;
+      if (!schedule.lookup.isCompletedExceptionally()) {
+        Changelog changelog = schedule.lookup.join();
+        stamps.addSample(partition, changelog);
+        long intervalMs = CopyStamp.sampleIntervalMs(changelog.deleteRetentionMs);
+        delayMs = intervalMs < INTERVAL_MIN_MS ? INTERVAL_WITHOUT_USE_MS : intervalMs;
+      }
+      schedule.lookup = null;
+      schedule.dueAtMs = nowMs + delayMs;
+    }
+    return false;
+  }
+
+  private void findGlobalPartitions(long nowMs) {
+    if (globalTopics.isEmpty() || nowMs < globalDueAtMs) {
+      return;
+    }
+    globalDueAtMs = nowMs + INTERVAL_WITHOUT_USE_MS;
+    admin
+        .describeTopics(Set.copyOf(globalTopics))
+        .topicNameValues()
+        .forEach((topic, request) -> request.thenApply(this::openGlobal));
+  }
+
+  private boolean openGlobal(TopicDescription topic) {
+    topic.partitions().forEach(info -> opened(new TopicPartition(topic.name(), info.partition())));
+    return globalTopics.remove(topic.name());
+  }
+}

@@ -1,0 +1,95 @@
+package io.headgate.streams;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.nio.charset.StandardCharsets;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.KeyValue;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.protocol.types.RawTaggedField;
+import org.apache.kafka.common.requests.StreamsGroupHeartbeatRequest;
+import org.apache.kafka.common.requests.StreamsGroupHeartbeatResponse;
+import org.junit.jupiter.api.Test;
+
+final class StoreReportTest extends RoutedClients {
+  @Test
+  void addsTheStoresToTheApplicationsTagsOnceInEachJoin() {
+    StreamsGroupHeartbeatRequest.Builder join = heartbeat(0);
+    join.build().data().setClientTags(List.of(new KeyValue().setKey("zone").setValue("a")));
+    send(consumer, join).answer(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+    assertEquals(
+        List.of(
+            "zone=a",
+            "headgate.processing.guarantee=at_least_once",
+            "headgate.store.counts=unlogged",
+            "headgate.store.rows=custom"),
+        textOf(sentData(join).clientTags()));
+  }
+
+  @Test
+  void reportsExactlyOnceAlsoWithoutSuchStores() {
+    assertEquals(
+        List.of("headgate.processing.guarantee=exactly_once_v2"),
+        textOf(new StoreReport("app", true, Set.of(), Set.of()).addTo(null)));
+  }
+
+  @Test
+  void sendsNoTagsAfterTheJoin() {
+    accept(0, 1, null);
+    assertNull(sentData(heartbeat(1)).clientTags());
+  }
+
+  @Test
+  void followsTheListOfMovableStoresButNotAnError() {
+    assertTrue(stores.hasOnlyCopy());
+    StreamsGroupHeartbeatResponse listed = accepted(1, null);
+    byte[] names = "größe,counts".getBytes(StandardCharsets.UTF_8);
+    listed.data().unknownTaggedFields().add(new RawTaggedField(9_996, names));
+    send(consumer, heartbeat(0)).answer(listed);
+    send(consumer, heartbeat(1)).answer(Errors.COORDINATOR_LOAD_IN_PROGRESS);
+    assertFalse(stores.hasOnlyCopy());
+    assertTrue(stores.isMovable("größe"));
+    accept(1, 1, null);
+    assertTrue(stores.hasOnlyCopy());
+  }
+
+  @Test
+  void answersTheLeaveOfADynamicMemberThatStays() {
+    accept(0, 1, null);
+    member.staysInGroup = true;
+    assertNull(send(consumer, heartbeat(-1)));
+    assertEquals(
+        -1, ((StreamsGroupHeartbeatResponse) responses.get(0).responseBody()).data().memberEpoch());
+    assertError(Errors.NONE);
+    assertEquals(Member.State.OUTSIDE, member.state());
+  }
+
+  @Test
+  void makesTheLeaveOfAStaticMemberThatStaysTemporary() {
+    accept(0, 1, null);
+    member.staysInGroup = true;
+    StreamsGroupHeartbeatRequest.Builder leave = heartbeat(-1);
+    leave.build().data().setInstanceId("pod-0");
+    assertEquals(-2, sentData(leave).memberEpoch());
+  }
+
+  @Test
+  void sendsAnyOtherLeave() {
+    accept(0, 1, null);
+    assertEquals(-1, sentData(heartbeat(-1)).memberEpoch());
+  }
+
+  private StreamsGroupHeartbeatRequestData sentData(StreamsGroupHeartbeatRequest.Builder request) {
+    return (StreamsGroupHeartbeatRequestData) send(consumer, request).body.data();
+  }
+
+  private static List<String> textOf(List<KeyValue> tags) {
+    return tags.stream().map(tag -> tag.key() + "=" + tag.value()).collect(Collectors.toList());
+  }
+}
