@@ -91,6 +91,7 @@ public final class DirectConsumer extends ConsumerWrapper {
   @Override
   public ConsumerRecords<byte[], byte[]> poll(Duration timeout) {
     recordPoll();
+    stores.copies.maintain();
     // A refused commit makes the thread unsubscribe, which discards this error if it is still
     // queued.
     // The thread would then stay alive with a consumer that never joins again.
@@ -100,10 +101,7 @@ public final class DirectConsumer extends ConsumerWrapper {
     boolean isTooShort =
         timeout.compareTo(POLL_MIN_OUTSIDE_GROUP) < 0 && !member.state().isInGroup();
     try {
-      ConsumerRecords<byte[], byte[]> records =
-          super.poll(isTooShort ? POLL_MIN_OUTSIDE_GROUP : timeout);
-      stores.copies.polled(records);
-      return records;
+      return super.poll(isTooShort ? POLL_MIN_OUTSIDE_GROUP : timeout);
     } catch (TopicAuthorizationException e) {
       // Only an error from the consumer's metadata names topics. Headgate checks the same right,
       // and either rejects the join or lets a topology update wait for it.
@@ -163,7 +161,6 @@ public final class DirectConsumer extends ConsumerWrapper {
    */
   @Override
   public void close(CloseOptions options) {
-    stores.copies.closing();
     member.staysInGroup = stores.report.hasOnlyCopy() && StateInternals.isInstanceClosing();
     super.close(options);
   }

@@ -1,5 +1,6 @@
 package io.headgate.streams;
 
+import io.headgate.streams.stores.GlobalCheck;
 import io.headgate.streams.stores.LocalCopies;
 import io.headgate.streams.stores.StoreSurvey;
 import java.lang.ref.WeakReference;
@@ -29,7 +30,9 @@ final class InstanceStores {
     Consumer<byte[], byte[]> global = GLOBAL_CONSUMER.get();
     GLOBAL_CONSUMER.remove();
     if (global != null && state.hasGlobalStores()) {
-      copies.checkGlobalStores(global);
+      GlobalCheck check = new GlobalCheck(copies, global);
+      FetchInternals.listen(global, check);
+      check.run();
     }
   }
 

@@ -37,7 +37,8 @@ import org.apache.kafka.streams.processor.internals.StreamThread;
 import org.apache.kafka.streams.processor.internals.Task;
 
 /**
- * Access to the private fields and settings of Kafka's clients. See also {@link StateInternals}.
+ * Access to the private fields and settings of Kafka's clients. {@link StateInternals} and {@link
+ * FetchInternals} have those that concern stores.
  */
 final class KafkaInternals {
   static final String CONSUMER_WRAPPER_CONFIG = "__internal.consumer.wrapper__";
@@ -48,7 +49,7 @@ final class KafkaInternals {
   /** Kafka 4.4 renamed this field. */
   private static final String[] GENERATION_NAMES = {"generationIdOrMemberEpoch", "generationId"};
 
-  /** How many wrappers, such as those of a tracing library, may surround a producer. */
+  /** How many wrappers, such as those of a tracing library, may surround a client. */
   private static final int WRAPPERS_MAX = 6;
 
   private KafkaInternals() {}
@@ -70,7 +71,7 @@ final class KafkaInternals {
 
   /** Puts a router between a producer and its network client. */
   static void route(Producer<?, ?> producer, Function<KafkaClient, Router> createRouter) {
-    KafkaProducer<?, ?> unwrapped = findKafkaProducer(producer, WRAPPERS_MAX);
+    Object unwrapped = unwrap(producer, Producer.class, KafkaProducer.class);
     if (unwrapped == null) {
       throw new ConfigException(
           "Direct mode cannot find the KafkaProducer behind "
@@ -157,6 +158,16 @@ final class KafkaInternals {
         .anyMatch(field -> name.equals(read(null, field)));
   }
 
+  /** Checks a field of a class that the library cannot name in its code. */
+  static void checkField(List<String> missing, Class<?> type, String owner, String name) {
+    try {
+      checkField(
+          missing, type, Class.forName(owner, false, KafkaInternals.class.getClassLoader()), name);
+    } catch (ClassNotFoundException e) {
+      missing.add(owner);
+    }
+  }
+
   static void checkField(List<String> missing, Class<?> type, Class<?> owner, String... names) {
     Field field = findField(owner, names);
     if (field == null || !type.isAssignableFrom(field.getType())) {
@@ -223,20 +234,23 @@ final class KafkaInternals {
     write(owner, clientField, proxy(KafkaClient.class, router));
   }
 
-  private static KafkaProducer<?, ?> findKafkaProducer(Object object, int depth) {
-    if (object instanceof KafkaProducer) {
-      return (KafkaProducer<?, ?>) object;
-    }
-    for (Object delegate : depth == 0 ? List.of() : delegatesOf(object)) {
-      KafkaProducer<?, ?> found = findKafkaProducer(delegate, depth - 1);
-      if (found != null) {
-        return found;
+  /** Returns Kafka's own client behind the wrappers that have its interface, or null. */
+  static Object unwrap(Object client, Class<?> api, Class<?> implementation) {
+    List<Object> layer = List.of(client);
+    for (int depth = 0; depth <= WRAPPERS_MAX; depth++) {
+      List<Object> delegates = new ArrayList<>();
+      for (Object candidate : layer) {
+        if (implementation.isInstance(candidate)) {
+          return candidate;
+        }
+        delegates.addAll(delegatesOf(candidate, api));
       }
+      layer = delegates;
     }
     return null;
   }
 
-  private static List<Object> delegatesOf(Object wrapper) {
+  private static List<Object> delegatesOf(Object wrapper, Class<?> api) {
     if (Proxy.isProxyClass(wrapper.getClass())) {
       return List.of(Proxy.getInvocationHandler(wrapper));
     }
@@ -245,7 +259,7 @@ final class KafkaInternals {
       for (Field field : type.getDeclaredFields()) {
         boolean isReadable = !Modifier.isStatic(field.getModifiers()) && field.trySetAccessible();
         Object value = isReadable ? read(wrapper, field) : null;
-        if (value instanceof Producer) {
+        if (api.isInstance(value)) {
           delegates.add(value);
         }
       }
@@ -270,7 +284,7 @@ final class KafkaInternals {
   }
 
   /** Returns the topmost field in the hierarchy that has one of the names, or null. */
-  private static Field findField(Class<?> owner, String... names) {
+  static Field findField(Class<?> owner, String... names) {
     Field found = null;
     for (Class<?> type = owner; type != null; type = type.getSuperclass()) {
       for (Field field : type.getDeclaredFields()) {
@@ -288,7 +302,7 @@ final class KafkaInternals {
     return value;
   }
 
-  private static Object read(Object owner, Field field) {
+  static Object read(Object owner, Field field) {
     try {
       return field.get(owner);
     } catch (IllegalAccessException e) {

@@ -80,6 +80,7 @@ final class LinkageCheck {
       pools.forEach(this::checkClass);
       missing.addAll(KafkaInternals.missingNames());
       missing.addAll(StateInternals.missingNames());
+      missing.addAll(FetchInternals.missingNames());
     } catch (LinkageError e) {
       // A class of the library does not load without a class of Kafka, which the error names.
       missing.add(e.toString());

@@ -36,7 +36,7 @@ import org.apache.kafka.streams.processor.internals.TopologyMetadata;
 import org.apache.kafka.streams.processor.internals.assignment.ReferenceContainer;
 import org.apache.kafka.streams.processor.internals.metrics.StreamsMetricsImpl;
 
-/** All access to the private parts of Kafka Streams that lead to a stream thread's stores. */
+/** Access to the private parts of Kafka Streams that lead to a stream thread's stores. */
 final class StateInternals {
   private static final String REFERENCES_CONFIG =
       StreamsConfig.InternalConfig.REFERENCE_CONTAINER_PARTITION_ASSIGNOR;
@@ -68,12 +68,7 @@ final class StateInternals {
     checkField(missing, Map.class, StoreChangelogReader.class, "changelogs");
     checkField(missing, StreamsMetricsImpl.class, StreamThread.class, "streamsMetrics");
     String metadata = StoreChangelogReader.class.getName() + "$ChangelogMetadata";
-    try {
-      Class<?> owner = Class.forName(metadata, false, StoreChangelogReader.class.getClassLoader());
-      checkField(missing, ProcessorStateManager.class, owner, "stateManager");
-    } catch (ClassNotFoundException e) {
-      missing.add(metadata);
-    }
+    checkField(missing, ProcessorStateManager.class, metadata, "stateManager");
     return missing;
   }
 
@@ -146,15 +141,25 @@ final class StateInternals {
                 ((ProcessorStateManager) read(changelogs.get(partition), "stateManager"))
                     .changelogOffsets()
                     .get(partition));
+    FetchInternals.listen(consumer, guard);
     InvocationHandler guardedConsumer =
         (proxy, method, args) -> {
-          if (method.getName().equals("poll")) {
-            return guard.poll(() -> consumer.poll((Duration) args[0]));
-          }
-          if (method.getName().equals("assign")) {
-            guard.assigning((Collection<TopicPartition>) args[0]);
-          } else if (method.getName().equals("unsubscribe")) {
-            guard.assigning(List.of());
+          switch (method.getName()) {
+            case "poll":
+              return guard.poll(() -> consumer.poll((Duration) args[0]));
+            case "assign":
+              guard.assigning((Collection<TopicPartition>) args[0]);
+              break;
+            case "unsubscribe":
+              guard.assigning(List.of());
+              break;
+            case "seek":
+              guard.seeking((TopicPartition) args[0], (Long) args[1]);
+              break;
+            case "seekToBeginning":
+              ((Collection<TopicPartition>) args[0]).forEach(each -> guard.seeking(each, 0));
+              break;
+            default:
           }
           return forward(consumer, method, args);
         };

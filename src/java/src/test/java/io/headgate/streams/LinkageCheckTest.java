@@ -120,6 +120,9 @@ final class LinkageCheckTest {
     "stateManager, ChangelogMetadata.stateManager",
     "streamsMetrics, StreamThread.streamsMetrics",
     "changelogOffsets, ProcessorStateManager.changelogOffsets()",
+    "delegate, KafkaConsumer.delegate",
+    "records, PartitionData.records",
+    "buffer, MemoryRecords.buffer",
   })
   void namesWhatTheGuardOfStoresLacks(String name, String expected) {
     rename(name);

@@ -11,8 +11,8 @@ import java.util.zip.CRC32;
  * <p>Compaction removes a tombstone {@code delete.retention.ms} after it has first seen it, at the
  * earliest. Suppose that the log ended at offset 500 at noon, and that the retention is a day. All
  * tombstones from offset 499 on then last until the next noon. Until shortly before that, a record
- * that is missing there was only superseded, or is a transaction marker. The stamp has about eight
- * such samples for each retention.
+ * that is missing there was only superseded. The stamp has about eight such samples for each
+ * retention.
  *
  * <p>The stamp does not say when the copy was last current, because a kill sets a RocksDB store
  * back to its last flush, however long ago that was. See docs/internals/formats.md for the format.
@@ -21,7 +21,7 @@ final class CopyStamp {
   private static final String FORMAT = "1";
   private static final String UNKNOWN_ID = "?";
   private static final int SAMPLES_PER_RETENTION = 8;
-  private static final int HEADER_WORDS = 4;
+  private static final int HEADER_WORDS = 2;
   private static final int SAMPLE_WORDS = 3;
 
   private static final class Sample {
@@ -44,11 +44,6 @@ final class CopyStamp {
 
   private final List<Sample> samples = new ArrayList<>();
   private String topicId = UNKNOWN_ID;
-
-  /** The offsets after the copy's last record that its consumer has already found empty. */
-  private long emptyFrom;
-
-  private long emptyTo;
 
   private CopyStamp() {}
 
@@ -94,16 +89,6 @@ final class CopyStamp {
     samples.add(new Sample(nowMs, changelog.endOffset, retentionMs));
   }
 
-  void setEmpty(long from, long to) {
-    emptyFrom = from;
-    emptyTo = to;
-  }
-
-  /** Returns the first offset, from this one on, at which the copy may have missed a record. */
-  long skipEmpty(long offset) {
-    return offset >= emptyFrom && offset < emptyTo ? emptyTo : offset;
-  }
-
   /** Whether no tombstone from the offset on can have been removed. */
   boolean covers(long offset, Changelog changelog, long nowMs) {
     return offset >= changelog.checkedUpTo
@@ -116,8 +101,7 @@ final class CopyStamp {
   }
 
   String format() {
-    StringBuilder text =
-        new StringBuilder(FORMAT + " " + topicId + " " + emptyFrom + " " + emptyTo);
+    StringBuilder text = new StringBuilder(FORMAT + " " + topicId);
     samples.forEach(s -> text.append(" " + s.atMs + " " + s.endOffset + " " + s.retentionMs));
     return withChecksum(text.toString());
   }
@@ -131,7 +115,6 @@ final class CopyStamp {
     }
     CopyStamp stamp = new CopyStamp();
     stamp.topicId = words[1];
-    stamp.setEmpty(Long.parseLong(words[2]), Long.parseLong(words[3]));
     for (int i = HEADER_WORDS; i < words.length; i += SAMPLE_WORDS) {
       long atMs = Long.parseLong(words[i]);
       stamp.samples.add(

@@ -1,6 +1,7 @@
 package io.headgate.streams.stores;
 
 import io.headgate.streams.Headgate;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -23,7 +24,7 @@ import org.slf4j.LoggerFactory;
  * Checks the copy of the global stores before Kafka opens it. Afterwards, Kafka could delete that
  * copy only by failing the application's start.
  */
-final class GlobalCheck {
+public final class GlobalCheck implements FetchListener {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
   private static final Duration POLL_TIMEOUT = Duration.ofMillis(100);
   private static final long RETRY_MS = 1_000;
@@ -31,12 +32,37 @@ final class GlobalCheck {
   private final LocalCopies copies;
   private final Consumer<byte[], byte[]> consumer;
 
-  GlobalCheck(LocalCopies copies, Consumer<byte[], byte[]> consumer) {
+  /** Null unless a partition is being read. */
+  private GapFinder finder;
+
+  /**
+   * Prepares the check.
+   *
+   * @param copies the application's copies
+   * @param consumer the global consumer, whose thread has not started
+   */
+  public GlobalCheck(LocalCopies copies, Consumer<byte[], byte[]> consumer) {
     this.copies = copies;
     this.consumer = consumer;
   }
 
-  void run() {
+  /** Discards the copy if it may be stale, and waits for the brokers to tell. */
+  public void run() {
+    judge();
+    copies.folders.sweep();
+  }
+
+  @Override
+  public boolean isListening() {
+    return finder != null;
+  }
+
+  @Override
+  public void fetched(String topic, int partition, ByteBuffer batches) {
+    finder.fetched(topic, partition, batches);
+  }
+
+  private void judge() {
     Set<TopicPartition> stamped = copies.stamps.list(StoreSurvey.GLOBAL);
     Map<TopicPartition, Changelog> changelogs = stamped.isEmpty() ? null : lookUp(stamped);
     if (changelogs == null) {
@@ -84,10 +110,10 @@ final class GlobalCheck {
     if (stamp == null) {
       return GapFinder.NONE;
     }
-    GapFinder finder = new GapFinder(stamp, changelog, offset);
+    finder = new GapFinder(partition, stamp, changelog, offset);
     try {
       consumer.assign(List.of(partition));
-      consumer.seek(partition, Math.max(offset, changelog.startOffset));
+      consumer.seek(partition, finder.next());
       while (!finder.isRestCovered(System.currentTimeMillis())) {
         List<ConsumerRecord<byte[], byte[]>> records =
             consumer.poll(POLL_TIMEOUT).records(partition);
@@ -103,6 +129,7 @@ final class GlobalCheck {
       LOG.debug("Kafka's own restoration of {} will meet this error.", partition, e);
       return GapFinder.NONE;
     } finally {
+      finder = null;
       consumer.unsubscribe();
     }
   }

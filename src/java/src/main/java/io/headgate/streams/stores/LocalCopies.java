@@ -8,8 +8,6 @@ import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.kafka.clients.admin.Admin;
-import org.apache.kafka.clients.consumer.Consumer;
-import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.streams.processor.TaskId;
 import org.slf4j.Logger;
@@ -91,34 +89,17 @@ public final class LocalCopies {
   }
 
   /**
-   * Discards the copy of the global stores if it may be stale, and waits for the brokers to tell.
-   *
-   * @param consumer the global consumer, whose thread has not started
-   */
-  public void checkGlobalStores(Consumer<byte[], byte[]> consumer) {
-    new GlobalCheck(this, consumer).run();
-    folders.sweep();
-  }
-
-  /**
    * Does the work of a stream thread between its batches. Kafka Streams polls after it has closed a
    * rejected task, and before it opens that task again.
-   *
-   * @param records the result of the main consumer's poll
    */
-  public void polled(ConsumerRecords<?, ?> records) {
+  public void maintain() {
     folders.sweep();
     long nowMs = System.currentTimeMillis();
-    sampler.polled(records, nowMs);
+    sampler.poll(nowMs);
     if (Math.abs(nowMs - expiredAtMs) >= EXPIRY_INTERVAL_MS) {
       expiredAtMs = nowMs;
       setAside.deleteExpired(nowMs);
     }
-  }
-
-  /** Completes the stamps of a stream thread that has closed its tasks. */
-  public void closing() {
-    sampler.closing();
   }
 
   /** Returns a changelog that is not the one from which its copy was made, or null. */
@@ -160,7 +141,7 @@ public final class LocalCopies {
     TaskId task = survey.taskOf(partition);
     String cause =
         String.format(
-            "it has yet to read offset %d of %s, which holds no record and may be older than"
+            "offset %d of %s, which it has yet to read, is missing and may be older than"
                 + " delete.retention.ms (%d), so compaction may have removed a deletion",
             offset, partition, changelogs.get(partition).deleteRetentionMs);
     conclude(task, cause, findObstacle(task, changelogs));

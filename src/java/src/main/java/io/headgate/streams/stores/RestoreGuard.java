@@ -1,5 +1,6 @@
 package io.headgate.streams.stores;
 
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
@@ -31,7 +32,7 @@ import org.apache.kafka.streams.processor.TaskId;
  * restoration for gaps. It rejects a copy with an {@link OffsetOutOfRangeException}, after which
  * Kafka closes the task and opens it again.
  */
-public final class RestoreGuard {
+public final class RestoreGuard implements FetchListener {
   /**
    * A standby that is promoted leaves the restore consumer, and returns at once with its stores
    * still open. It needs no second check, which would lengthen the task's pause.
@@ -56,14 +57,21 @@ public final class RestoreGuard {
 
   /** One assigned changelog. */
   private static final class Reading {
-    /** The offset after the last record that the copy has, or that the consumer has returned. */
-    long next;
+    /** The first offset that the copy lacked when the changelog was assigned. */
+    long offset;
 
-    /** Null once the copy needs no check. */
+    /** Where Kafka has positioned the consumer. It skips the expired records of a window store. */
+    long soughtOffset;
+
+    /** Null if the copy needs no check. */
     Check check;
 
-    /** Null while the lookup is pending. */
+    /** Null until the first poll after the lookup, and after each seek. */
     GapFinder finder;
+
+    boolean isFindingGaps() {
+      return finder != null && !finder.isDone() && !check.isConcluded;
+    }
 
     boolean isPending() {
       return check != null && finder == null;
@@ -137,7 +145,7 @@ public final class RestoreGuard {
     prepared = Map.of();
     for (TopicPartition partition : assigned) {
       Reading reading = new Reading();
-      reading.next = offsetOfCopy.applyAsLong(partition);
+      reading.offset = offsetOfCopy.applyAsLong(partition);
       reading.check = checks.get(copies.survey.taskOf(partition));
       readings.put(partition, reading);
       releasedAtNanos.remove(partition);
@@ -145,9 +153,22 @@ public final class RestoreGuard {
     }
   }
 
+  /**
+   * Follows a seek.
+   *
+   * @param partition an assigned changelog
+   * @param offset the next offset to read, or 0 for the beginning
+   */
+  public void seeking(TopicPartition partition, long offset) {
+    Reading reading = readings.get(partition);
+    if (reading != null) {
+      reading.soughtOffset = offset;
+      reading.finder = null;
+    }
+  }
+
   private void release(TopicPartition partition, Reading reading) {
-    if (reading.check == null && !isCondemned(partition)) {
-      copies.stamps.setEmpty(partition, reading.next, positionOf(consumer, partition));
+    if (!reading.isPending() && !reading.isFindingGaps() && !isCondemned(partition)) {
       releasedAtNanos.put(partition, System.nanoTime());
     }
   }
@@ -207,13 +228,21 @@ public final class RestoreGuard {
     readings.forEach(
         (partition, reading) -> findGap(partition, reading, records.records(partition)));
     throwIfCondemned(records);
-    for (TopicPartition partition : records.partitions()) {
-      List<ConsumerRecord<byte[], byte[]>> batch = records.records(partition);
-      if (readings.containsKey(partition) && !batch.isEmpty()) {
-        readings.get(partition).next = batch.get(batch.size() - 1).offset() + 1;
+    return records;
+  }
+
+  @Override
+  public boolean isListening() {
+    return readings.values().stream().anyMatch(Reading::isFindingGaps);
+  }
+
+  @Override
+  public void fetched(String topic, int partition, ByteBuffer batches) {
+    for (Reading reading : readings.values()) {
+      if (reading.isFindingGaps()) {
+        reading.finder.fetched(topic, partition, batches);
       }
     }
-    return records;
   }
 
   private void repeatFailedLookups() {
@@ -267,25 +296,22 @@ public final class RestoreGuard {
     if (stamp == null) {
       reading.check = null;
     } else {
-      reading.finder = new GapFinder(stamp, changelogs.get(partition), reading.next);
+      long offset = Math.max(reading.offset, reading.soughtOffset);
+      reading.finder = new GapFinder(partition, stamp, changelogs.get(partition), offset);
     }
   }
 
   private void findGap(
       TopicPartition partition, Reading reading, List<ConsumerRecord<byte[], byte[]>> records) {
-    if (reading.finder == null) {
+    if (!reading.isFindingGaps()) {
       return;
     }
     Check check = reading.check;
     long position = positionOf(consumer, partition);
     long gap = reading.finder.find(records, position, System.currentTimeMillis());
-    if (gap != GapFinder.NONE && !check.isConcluded) {
+    if (gap != GapFinder.NONE) {
       copies.rejectGap(partition, gap, check.lookup.join());
       check.isConcluded = true;
-    }
-    if (check.isConcluded || reading.finder.isDone()) {
-      reading.check = null;
-      reading.finder = null;
     }
   }
 
@@ -297,7 +323,8 @@ public final class RestoreGuard {
     Set<TopicPartition> condemned =
         readings.keySet().stream().filter(this::isCondemned).collect(Collectors.toSet());
     Map<TopicPartition, Long> offsets = new HashMap<>();
-    unpaused(condemned).forEach(partition -> offsets.put(partition, readings.get(partition).next));
+    unpaused(condemned)
+        .forEach(partition -> offsets.put(partition, readings.get(partition).offset));
     if (offsets.isEmpty()) {
       return;
     }

@@ -64,14 +64,6 @@ final class StampFiles {
     }
   }
 
-  synchronized void setEmpty(TopicPartition partition, long from, long to) {
-    CopyStamp stamp = from < to ? read(partition) : null;
-    if (stamp != null) {
-      stamp.setEmpty(from, to);
-      write(partition, stamp);
-    }
-  }
-
   /** Returns the partitions of the current changelogs that have a stamp in a task's directory. */
   Set<TopicPartition> list(TaskId task) {
     Set<TopicPartition> partitions = new HashSet<>();

@@ -2,7 +2,6 @@ package io.headgate.streams.stores;
 
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -11,8 +10,6 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.TopicDescription;
-import org.apache.kafka.clients.consumer.ConsumerRecord;
-import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.streams.processor.TaskId;
 
@@ -36,23 +33,13 @@ final class StampSampler {
     CompletableFuture<Changelog> lookup;
   }
 
-  /** What one stream thread knows. */
-  private static final class ThreadState {
-    long tickedAtMs;
-
-    /** For each input that is a changelog, the offset after the last record that was consumed. */
-    final Map<TopicPartition, Long> consumed = new HashMap<>();
-
-    final Map<TopicPartition, Long> positions = new HashMap<>();
-  }
-
   private final StoreSurvey survey;
   private final StampFiles stamps;
   private final Map<TaskId, Thread> owners;
   private final Admin admin;
   private final Function<Set<TopicPartition>, ChangelogLookup> lookUp;
   private final Map<TopicPartition, Schedule> schedules = new ConcurrentHashMap<>();
-  private final Map<Thread, ThreadState> threads = new ConcurrentHashMap<>();
+  private final ThreadLocal<Long> tickedAtMs = ThreadLocal.withInitial(() -> 0L);
 
   /** The global topics whose partitions are not scheduled yet. */
   private final Set<String> globalTopics;
@@ -81,40 +68,10 @@ final class StampSampler {
     schedules.put(partition, new Schedule());
   }
 
-  void polled(ConsumerRecords<?, ?> records, long nowMs) {
-    ThreadState thread = threads.computeIfAbsent(Thread.currentThread(), key -> new ThreadState());
-    followInputs(thread, records);
-    if (Math.abs(nowMs - thread.tickedAtMs) >= TICK_MS) {
-      thread.tickedAtMs = nowMs;
+  void poll(long nowMs) {
+    if (Math.abs(nowMs - tickedAtMs.get()) >= TICK_MS) {
+      tickedAtMs.set(nowMs);
       tick(nowMs);
-    }
-  }
-
-  /**
-   * A table's copy ends at its last record, but its committed offset passes the transaction markers
-   * after that record. They must not look like records that the copy has missed.
-   */
-  private void followInputs(ThreadState thread, ConsumerRecords<?, ?> records) {
-    records
-        .nextOffsets()
-        .forEach(
-            (partition, next) -> {
-              if (survey.storeOf(partition.topic()) == null) {
-                return;
-              }
-              List<? extends ConsumerRecord<?, ?>> batch = records.records(partition);
-              if (!batch.isEmpty()) {
-                thread.consumed.put(partition, batch.get(batch.size() - 1).offset() + 1);
-              }
-              thread.positions.put(partition, next.offset());
-            });
-  }
-
-  void closing() {
-    ThreadState thread = threads.remove(Thread.currentThread());
-    if (thread != null) {
-      thread.consumed.forEach(
-          (input, from) -> stamps.setEmpty(input, from, thread.positions.get(input)));
     }
   }
 
