@@ -29,7 +29,9 @@ describe('the Java library', () => {
         await run('bash', [oracleScript, 'fetch'], options);
         const sources = join(LIBRARY_FOLDER, 'src/main/java/io/headgate/streams');
         const flags = ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-d', folder];
-        const files = readdirSync(sources).map((file) => join(sources, file));
+        const files = readdirSync(sources, { recursive: true, encoding: 'utf8' })
+          .filter((file) => file.endsWith('.java'))
+          .map((file) => join(sources, file));
         const lib = join(oracleHome, version, 'lib');
         const classPath = ['-cp', [folder, join(lib, '*')].join(delimiter)];
         const main = join(projectRoot, 'test/interop/direct/Configure.java');
