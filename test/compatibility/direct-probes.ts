@@ -56,7 +56,8 @@ async function probeLibrary({ root }: Build) {
   const classes = listing.split(/^Classfile /m).flatMap((text) => {
     const [, declaration = '', name] =
       /^(public .*?(?:class|interface) (\S+).*)$/m.exec(text) ?? [];
-    if (name === undefined) return [];
+    // The classes of a subpackage are public only for the library itself.
+    if (name === undefined || name.startsWith('io.headgate.streams.stores.')) return [];
     const observed = {
       supertypes: new Set(declaration.split(name)[1]?.match(/[\w$]+\.[\w$.]+/g)),
       members: new Set(text.match(/(?<=^ {2})(?:public|protected) .*(?=;$)/gm)),

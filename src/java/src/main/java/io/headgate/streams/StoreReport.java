@@ -93,14 +93,22 @@ final class StoreReport {
     Set<String> names = new LinkedHashSet<>(movable);
     names.addAll(unlogged);
     names.addAll(custom);
+    String remedy =
+        String.format(
+            "If %s, allow drains with: headgate groups config %s --set %s",
+            String.join(" and ", conditions),
+            quoteForShell(groupId),
+            quoteForShell("streams.movable.stores=" + String.join(",", names)));
+    // Kafka validates the name of a store only as a part of its changelog's name.
+    boolean isListable =
+        names.stream().allMatch(name -> !name.contains(",") && name.equals(name.trim()));
     LOG.warn(
-        "[{}] This application cannot be drained, because {}. If {}, allow drains with: headgate"
-            + " groups config {} --set {}",
+        "[{}] This application cannot be drained, because {}. {}",
         groupId,
         String.join(", and ", causes),
-        String.join(" and ", conditions),
-        quoteForShell(groupId),
-        quoteForShell("streams.movable.stores=" + String.join(",", names)));
+        isListable
+            ? remedy
+            : "streams.movable.stores cannot hold a name with a comma or outer spaces, so stop without a drain, or rename that store.");
   }
 
   private String unmovable(Set<String> stores) {

@@ -1,7 +1,10 @@
 package io.headgate.streams.stores;
 
 import java.lang.reflect.Field;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.Map;
+import java.util.Set;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.processor.StateStore;
@@ -48,19 +51,25 @@ final class Store {
     isChangelogInput = changelog != null && topology.sourceTopics().contains(changelog);
     declaredConfigs = changelog == null ? Map.of() : topicConfigs.getOrDefault(changelog, Map.of());
     isPersistent = store.persistent();
-    isCustom = !isKafkas(store);
+    isCustom = !isKafkas(store, Collections.newSetFromMap(new IdentityHashMap<>()));
     isWindowed = store instanceof WindowStore || store instanceof SessionStore;
   }
 
-  /** Kafka wraps a custom store in layers and adapters, each of which has the next in a field. */
-  private static boolean isKafkas(StateStore store) {
+  /**
+   * Kafka wraps a custom store in layers and adapters, each of which has the next in a field. A
+   * versioned store's layers also refer back.
+   */
+  private static boolean isKafkas(StateStore store, Set<StateStore> visited) {
+    if (!visited.add(store)) {
+      return true;
+    }
     if (!store.getClass().getName().startsWith(KAFKA_PREFIX)) {
       return false;
     }
     for (Class<?> type = store.getClass(); type != Object.class; type = type.getSuperclass()) {
       for (Field field : type.getDeclaredFields()) {
         Object value = field.trySetAccessible() ? read(store, field) : null;
-        if (value instanceof StateStore && value != store && !isKafkas((StateStore) value)) {
+        if (value instanceof StateStore && !isKafkas((StateStore) value, visited)) {
           return false;
         }
       }
