@@ -59,6 +59,8 @@ export type Environment = {
   /** The admin address of a Headgate instance that does not fail. */
   readonly admin: string;
   readonly mainFile: string;
+  /** Whether Headgate is the last release. */
+  readonly isReleased: boolean;
   /** The security settings of the applications. */
   readonly security: Readonly<Record<string, string>>;
   /** Without it, a case chooses its JVMs itself. */
@@ -135,8 +137,12 @@ export class CaseRun {
     for (const instance of new Set(this.#kills)) this.#isolate(instance);
     const topics = this.spec.subtopologies.map((_, index) => `${id}-input${index}`);
     const stores = namedStores(this.spec).flat();
+    // The judge lets these counts restart, so they are caches, which must not prevent a drain.
+    const caches = stores.filter(({ kind }) => kind === 'unlogged').map(({ name }) => name);
+    const listsCaches = caches.length > 0 && !this.#environment.isReleased;
     const config = {
       'streams.num.standby.replicas': standbys,
+      ...(listsCaches && { 'streams.movable.stores': caches.join(',') }),
       ...(this.spec.hasShortHeartbeats && SHORT_HEARTBEATS),
       ...(this.spec.hasTakeoverTimeout && TAKEOVER_TIMEOUT),
       ...(this.spec.isStandbyOptional && OPTIONAL_STANDBY),
