@@ -356,8 +356,10 @@ describe('the comparison with a release', () => {
   it('covers every operation of the headline suite', () => {
     const rowsIn = (suite: string) =>
       rowsOf([SUITES[suite]?.map((title) => outcome(title, 1)) ?? []]);
+    // A crash is compared with the disconnect timeout that was the release's default.
+    const variants = ['', 'streams.disconnect.timeout.ms=10000'];
     const compared = rowsIn('release').filter(
-      ({ variant, released }) => variant === '' && released.groups > 0,
+      ({ variant, released }) => variants.includes(variant) && released.groups > 0,
     );
     expect(compared.map(({ operation }) => operation)).to.deep.equal(
       rowsIn('headline').map(({ operation }) => operation),
