@@ -14,6 +14,8 @@ import {
 } from './expectations.ts';
 import type { Variant } from './rows-application.ts';
 import {
+  abortBeforeFullStop,
+  abortDuringFullStop,
   compactionWithinRetention,
   DELETED,
   deleteChangelogs,
@@ -134,6 +136,19 @@ export const FULL_STOP: Case = {
   title: 'restores nothing after a long full stop',
   scenario: longFullStop,
   expectation: isContinued,
+};
+export const ABORTED_BEFORE_STOP: Case = {
+  name: 'aborted-before',
+  title: 'restores nothing after an aborted transaction and a long full stop',
+  scenario: abortBeforeFullStop,
+  expectation: isContinued,
+  variant: EXACTLY_ONCE,
+};
+export const ABORTED_DURING_STOP: Case = {
+  ...ABORTED_BEFORE_STOP,
+  name: 'aborted-during',
+  title: 'restores nothing after a long full stop in which a transaction was aborted',
+  scenario: abortDuringFullStop,
 };
 export const ABSENCE: Case = {
   name: 'absence',

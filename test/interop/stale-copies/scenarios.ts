@@ -103,9 +103,8 @@ async function changelogLength(app: RowsApplication): Promise<number> {
   return (await app.changelogKeys(app.variant.stores[0] as Store)).length;
 }
 
-/** Under exactly-once, appends what an instance leaves behind when it fails in a transaction. */
+/** Appends what an instance leaves behind when it fails in a transaction. */
 async function abortTransactions(app: RowsApplication): Promise<void> {
-  if (app.variant.guarantee !== 'exactly_once_v2') return;
   const records = { keyPrefix: 'aborted', count: 20, now: true, transaction: app.id, abort: true };
   for (const store of app.variant.stores)
     await app.site.admin.call('produce', { topic: app.changelogOf(store), ...records });
@@ -196,21 +195,39 @@ export function recreatedChangelog(wayOut: WayOut, rowCount: number): Scenario {
 export const longFullStop: Scenario = async (app) => {
   await app.create(EXPIRING);
   await makeCopy(app);
+  await sleep(2 * RETENTION_MS);
+  return { ...(await returnToCopy(app)), unread: 0 };
+};
+
+/** The changelog ends with an aborted transaction, which the copy has passed in an idle run. */
+export const abortBeforeFullStop: Scenario = async (app) => {
+  await app.create(EXPIRING);
+  await makeCopy(app);
+  await abortTransactions(app);
+  const instance = await app.launch('a');
+  await app.runs(instance);
+  await sleep(TICK_INTERVAL_MS);
+  await app.close(instance);
+  await sleep(2 * RETENTION_MS);
+  return { ...(await returnToCopy(app)), unread: 0 };
+};
+
+/** The changelog ends with a transaction that was aborted after the copy had been closed. */
+export const abortDuringFullStop: Scenario = async (app) => {
+  await app.create(EXPIRING);
+  await makeCopy(app);
   await abortTransactions(app);
   await sleep(2 * RETENTION_MS);
   return { ...(await returnToCopy(app)), unread: 0 };
 };
 
-/** Another instance writes and deletes rows for twice the retention, but no segment is compacted. */
+/** Another instance changes rows that the copy reads only after twice the retention. Nothing is compacted. */
 export const longAbsence: Scenario = async (app) => {
   await app.create(SHORT_RETENTION);
   await makeCopy(app);
   const lengthBefore = await changelogLength(app);
-  await abortTransactions(app);
-  await runOn(app, 'b', () => app.write(rowsOf('deleted', 10, null)));
-  await abortTransactions(app);
-  await runOn(app, 'b', () => app.write(rowsOf('new', 10, 'second')));
-  await abortTransactions(app);
+  const changes = { ...rowsOf('deleted', 10, null), ...rowsOf('new', 10, 'second') };
+  await runOn(app, 'b', () => app.write(changes));
   await sleep(2 * RETENTION_MS);
   const unread = (await changelogLength(app)) - lengthBefore;
   return { ...(await returnToCopy(app)), unread };
