@@ -44,7 +44,7 @@ export function installChanges(builder: DecisionBuilder, changes: readonly Targe
  * Installs the result of an assignor run as the group's target assignment.
  *
  * Membership may have changed during the run. Members that left are skipped, new members get an
- * empty target, and a member that replaced a static member inherits that member's target. Records
+ * empty target, and a member that replaced another one inherits that member's target. Records
  * that `prepareTarget` built in advance are reused unless members or their targets have changed.
  */
 export function installResult(
@@ -70,7 +70,7 @@ export function installResult(
 function rebaseTarget(
   { group: original, changes, records, targetState }: PreparedTarget,
   current: Group,
-  { instanceIds }: RunInFlight,
+  { instanceIds, predecessorIds }: RunInFlight,
 ): NewTarget {
   let rebased = targetState;
   /** Members that joined, left or had their target changed during the run. */
@@ -91,7 +91,8 @@ function rebaseTarget(
     changed.get(memberId) ?? original.targets.get(memberId);
   const inheritedTarget = (memberId: string) => {
     const instanceId = current.members.get(memberId)?.instanceId ?? null;
-    const replaced = instanceId === null ? undefined : instanceIds.get(instanceId);
+    const replaced =
+      instanceId === null ? predecessorIds?.get(memberId) : instanceIds.get(instanceId);
     return replaced === undefined || current.members.has(replaced)
       ? undefined
       : computedTarget(replaced);

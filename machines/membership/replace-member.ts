@@ -1,3 +1,4 @@
+import { PersistentMap } from '../lib/persistent-map.ts';
 import type { Member } from '../model/member.ts';
 import { NO_TASKS_BY_ROLE } from '../model/tasks.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
@@ -23,7 +24,19 @@ export function replaceMember(builder: DecisionBuilder, holder: Member, memberId
   builder.write({ type: 'currentAssignment', groupId, memberId, value: assignmentOf(member) });
   renameInIntermediate(builder, holder.memberId, memberId);
   const { instanceId, processId } = holder;
+  if (instanceId === null) renameInRun(builder, holder.memberId, memberId);
   const role = instanceId === null ? `a thread of process ${processId}` : `instance ${instanceId}`;
   builder.explain(`${memberId} replaced ${holder.memberId} as ${role}`);
   return builder.member(memberId);
+}
+
+/** The assignor would otherwise give the tasks to a member that has gone, and no new epoch would correct that. */
+function renameInRun(builder: DecisionBuilder, oldMemberId: string, newMemberId: string): void {
+  const { run } = builder.transient;
+  if (run === undefined) return;
+  const ids = run.predecessorIds ?? PersistentMap.empty<string>();
+  const predecessorIds = ids
+    .delete(oldMemberId)
+    .set(newMemberId, ids.get(oldMemberId) ?? oldMemberId);
+  builder.updateTransient({ run: { ...run, predecessorIds } });
 }

@@ -222,6 +222,8 @@ export type RunInFlight = {
   readonly topologyEpoch: number;
   /** Maps instance ids to member ids, as of the start of the run. */
   readonly instanceIds: Group['staticMembers'];
+  /** Maps each dynamic member that has inherited its tasks during the run to the member that the run knows. */
+  readonly predecessorIds?: PersistentMap<string>;
   /**
    * The member whose heartbeat response is deferred until the run ends. If that member sends another
    * heartbeat first, the new heartbeat replaces the deferred one.

@@ -162,6 +162,29 @@ describe('a process with a store without a changelog', () => {
     ).to.have.length(2);
   });
 
+  for (const isStatic of [false, true]) {
+    for (const restarts of [1, 2]) {
+      it(`inherits the target that the assignor is computing (restarts: ${restarts}, static: ${isStatic})`, async () => {
+        const coordinator = { assignorResponseWaitMs: 0 };
+        const group = await RestartingGroup.start({ ...SHAPE, isStatic, coordinator });
+        const tasks = group.activeTasks('a');
+        await group.stop('c', 'killed');
+        group.harness.assignor.hold();
+        await group.run(50_000);
+        for (let count = 0; count < restarts; count++) {
+          await group.stop('a', 'clean');
+          group.launch('a');
+          await group.run(1_000);
+        }
+        expect(group.harness.assignor.waiting).to.equal(1);
+        group.harness.assignor.release();
+        await group.settle();
+        expect(group.activeTasks('a', 'b')).to.have.length(7);
+        expect(group.activeTasks('a')).to.include.members(tasks);
+      });
+    }
+  }
+
   it('waits for two heartbeat intervals after a lost host, even at the end of its session', async () => {
     const group = await RestartingGroup.start(SHAPE);
     const tasks = group.activeTasks('a');

@@ -1,7 +1,7 @@
 /** Java instances that report their stores and restart with their disks, on a real shard with a fake clock. */
 
 import { expect } from 'chai';
-import type { GroupSettings } from '../../../machines/model/settings.ts';
+import type { CoordinatorSettings, GroupSettings } from '../../../machines/model/settings.ts';
 import { forEachTask, taskKeys } from '../../../machines/model/task-list.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
 import type { KeyValue, Topology } from '../../../machines/model/topology.ts';
@@ -26,6 +26,7 @@ export type Shape = {
   readonly threads: Readonly<Record<string, number>>;
   readonly isStatic?: boolean;
   readonly settings?: Partial<GroupSettings>;
+  readonly coordinator?: Partial<CoordinatorSettings>;
   readonly clientTags?: readonly KeyValue[];
 };
 
@@ -172,6 +173,7 @@ export class RestartingGroup {
       clock: this.#clock,
       topics: this.#topics,
       settings,
+      coordinator: this.#shape.coordinator ?? {},
       overrides: { transactions: { abort } },
     }).start();
   }
