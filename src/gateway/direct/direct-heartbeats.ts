@@ -68,7 +68,10 @@ export function directHeartbeats(deps: DirectHeartbeatsDependencies, next: Handl
       isConcerned && typeof result !== 'string'
         ? await complete(deps, request, result, direct)
         : result;
-    cutOffGroups.heard(groupId);
+    // Each silence extends the sessions once, so a refused version in a crash loop would keep stopped members for ever.
+    const isOutsider =
+      memberEpoch === JOIN_EPOCH && !deps.coordinator().view(groupId)?.group.members.has(memberId);
+    if (!isOutsider) cutOffGroups.heard(groupId);
     return completed;
   };
 }
