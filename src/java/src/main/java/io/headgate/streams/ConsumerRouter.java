@@ -258,7 +258,7 @@ final class ConsumerRouter extends Router {
         (StreamsGroupHeartbeatRequestData) Requests.inspect(request).data();
     if (data.memberEpoch() > 0 && member.state() == Member.State.FENCED) {
       respond(Requests.error(request, Errors.UNKNOWN_MEMBER_ID, nowMs));
-    } else if (data.memberEpoch() < 0 && member.staysInGroup) {
+    } else if (data.memberEpoch() < 0 && member.staysInGroup && !data.shutdownApplication()) {
       withholdLeave(request, data, nowMs);
     } else {
       sendHeartbeat(request, data, nowMs);
@@ -299,7 +299,8 @@ final class ConsumerRouter extends Router {
 
   /**
    * Answers the leave of a dynamic member, and makes that of a static one temporary. The option
-   * REMAIN_IN_GROUP would do the same, but the consumer ignores it before Kafka 4.4.
+   * REMAIN_IN_GROUP would do the same, but the consumer ignores it before Kafka 4.4. A leave that
+   * requests the application's shutdown is not withheld, because no other heartbeat may follow.
    */
   private void withholdLeave(
       ClientRequest request, StreamsGroupHeartbeatRequestData leave, long nowMs) {

@@ -80,6 +80,15 @@ final class StoreReportTest extends RoutedClients {
   }
 
   @Test
+  void sendsALeaveThatRequestsTheShutdownOfTheApplication() {
+    accept(0, 1, null);
+    member.staysInGroup = true;
+    StreamsGroupHeartbeatRequest.Builder leave = heartbeat(-1);
+    leave.build().data().setShutdownApplication(true);
+    assertTrue(sentData(leave).shutdownApplication());
+  }
+
+  @Test
   void sendsAnyOtherLeave() {
     accept(0, 1, null);
     assertEquals(-1, sentData(heartbeat(-1)).memberEpoch());
