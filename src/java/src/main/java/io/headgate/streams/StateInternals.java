@@ -18,7 +18,9 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.ListOffsetsResult;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
 import org.apache.kafka.common.TopicPartition;
@@ -133,14 +135,14 @@ final class StateInternals {
     Consumer<byte[], byte[]> consumer = (Consumer<byte[], byte[]>) read(reader, "restoreConsumer");
     Admin admin = (Admin) read(reader, "adminClient");
     Map<?, ?> changelogs = (Map<?, ?>) read(reader, "changelogs");
+    Function<TopicPartition, ProcessorStateManager> managerOf =
+        partition -> (ProcessorStateManager) read(changelogs.get(partition), "stateManager");
     RestoreGuard guard =
         new RestoreGuard(
             copies,
             consumer,
-            partition ->
-                ((ProcessorStateManager) read(changelogs.get(partition), "stateManager"))
-                    .changelogOffsets()
-                    .get(partition));
+            partition -> managerOf.apply(partition).changelogOffsets().get(partition),
+            (partition, name) -> managerOf.apply(partition).store(name));
     FetchInternals.listen(consumer, guard);
     InvocationHandler guardedConsumer =
         (proxy, method, args) -> {
@@ -167,7 +169,8 @@ final class StateInternals {
         (proxy, method, args) -> {
           Object result = forward(admin, method, args);
           if (method.getName().equals("listOffsets")) {
-            guard.awaitLookups(((Map<TopicPartition, ?>) args[0]).keySet());
+            guard.awaitLookups(
+                ((Map<TopicPartition, ?>) args[0]).keySet(), ((ListOffsetsResult) result).all());
           }
           return result;
         };

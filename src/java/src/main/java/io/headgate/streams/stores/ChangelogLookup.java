@@ -24,16 +24,16 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.RetriableException;
 
 /**
- * One round of concurrent requests about some changelogs. A result fails if the brokers may answer
- * later. What they refuse to tell is unknown.
+ * One round of requests about some changelogs. A result fails if the brokers may answer later. What
+ * they refuse to tell is unknown.
  */
 final class ChangelogLookup {
   private final long askedAtMs = System.currentTimeMillis();
   private final StoreSurvey survey;
-  private final Map<String, KafkaFuture<TopicDescription>> descriptions;
+  private final Map<String, CompletableFuture<TopicDescription>> descriptions = new HashMap<>();
   private final Map<ConfigResource, KafkaFuture<Config>> configs;
-  private final ListOffsetsResult starts;
-  private final ListOffsetsResult ends;
+  private final CompletableFuture<ListOffsetsResult> starts;
+  private final CompletableFuture<ListOffsetsResult> ends;
 
   /** Null if no changelog is an input of a task. */
   private final KafkaFuture<Map<TopicPartition, OffsetAndMetadata>> committed;
@@ -41,12 +41,21 @@ final class ChangelogLookup {
   ChangelogLookup(Admin admin, String groupId, StoreSurvey survey, Set<TopicPartition> partitions) {
     this.survey = survey;
     Set<String> topics = partitions.stream().map(TopicPartition::topic).collect(Collectors.toSet());
-    descriptions = admin.describeTopics(topics).topicNameValues();
+    admin
+        .describeTopics(topics)
+        .topicNameValues()
+        .forEach((topic, request) -> descriptions.put(topic, orNull(request)));
     List<ConfigResource> resources = new ArrayList<>();
     topics.forEach(topic -> resources.add(resourceOf(topic)));
     configs = admin.describeConfigs(resources).values();
-    starts = admin.listOffsets(specs(partitions, OffsetSpec.earliest()));
-    ends = admin.listOffsets(specs(partitions, OffsetSpec.latest()));
+    // The admin client would ask for the offsets of a missing partition until its timeout.
+    CompletableFuture<Set<TopicPartition>> existing =
+        CompletableFuture.allOf(descriptions.values().toArray(CompletableFuture<?>[]::new))
+            .handle(
+                (done, failure) ->
+                    partitions.stream().filter(this::exists).collect(Collectors.toSet()));
+    starts = existing.thenApply(found -> admin.listOffsets(specs(found, OffsetSpec.earliest())));
+    ends = existing.thenApply(found -> admin.listOffsets(specs(found, OffsetSpec.latest())));
     List<TopicPartition> inputs =
         partitions.stream().filter(this::isTaskInput).collect(Collectors.toList());
     ListConsumerGroupOffsetsSpec spec = new ListConsumerGroupOffsetsSpec().topicPartitions(inputs);
@@ -70,15 +79,14 @@ final class ChangelogLookup {
   }
 
   CompletableFuture<Changelog> result(TopicPartition partition) {
-    return orNull(descriptions.get(partition.topic()))
+    return descriptions
+        .get(partition.topic())
         .thenCompose(description -> complete(partition, description));
   }
 
   private CompletableFuture<Changelog> complete(TopicPartition partition, TopicDescription topic) {
-    // A global topic can be created again with fewer partitions, whose offsets never arrive.
-    boolean exists = topic != null && partition.partition() < topic.partitions().size();
-    CompletableFuture<Long> start = exists ? offset(starts, partition) : known(-1L);
-    CompletableFuture<Long> end = exists ? offset(ends, partition) : known(-1L);
+    CompletableFuture<Long> start = offset(starts, partition);
+    CompletableFuture<Long> end = offset(ends, partition);
     CompletableFuture<Long> limit = committedOffset(partition);
     CompletableFuture<Map<String, String>> config = configsOf(partition.topic());
     Uuid id = topic == null ? null : topic.topicId();
@@ -119,9 +127,20 @@ final class ChangelogLookup {
         && !survey.taskOf(partition).equals(StoreSurvey.GLOBAL);
   }
 
-  private static CompletableFuture<Long> offset(
-      ListOffsetsResult result, TopicPartition partition) {
-    return orNull(result.partitionResult(partition))
+  /** A global topic can be created again with fewer partitions. Its description must be done. */
+  private boolean exists(TopicPartition partition) {
+    TopicDescription topic =
+        descriptions.get(partition.topic()).exceptionally(failure -> null).join();
+    return topic != null && partition.partition() < topic.partitions().size();
+  }
+
+  private CompletableFuture<Long> offset(
+      CompletableFuture<ListOffsetsResult> request, TopicPartition partition) {
+    if (!exists(partition)) {
+      return known(-1L);
+    }
+    return request
+        .thenCompose(result -> orNull(result.partitionResult(partition)))
         .thenApply(info -> info == null ? -1 : info.offset());
   }
 

@@ -29,6 +29,9 @@ public final class GlobalCheck implements FetchListener {
   private static final Duration POLL_TIMEOUT = Duration.ofMillis(100);
   private static final long RETRY_MS = 1_000;
 
+  /** A closed store has nothing to flush. */
+  private static final LocalCopies.Flush CLOSED = () -> {};
+
   private final LocalCopies copies;
   private final Consumer<byte[], byte[]> consumer;
 
@@ -65,15 +68,13 @@ public final class GlobalCheck implements FetchListener {
   private void judge() {
     Set<TopicPartition> stamped = copies.stamps.list(StoreSurvey.GLOBAL);
     Map<TopicPartition, Changelog> changelogs = stamped.isEmpty() ? null : lookUp(stamped);
-    if (changelogs == null) {
-      return;
-    }
-    TopicPartition recreated = copies.findRecreated(changelogs);
-    if (recreated != null) {
-      copies.rejectRecreated(recreated, changelogs);
+    if (changelogs == null || copies.rejectIfRecreated(StoreSurvey.GLOBAL, changelogs, CLOSED)) {
       return;
     }
     Map<TopicPartition, Long> offsets = GlobalOffsets.read(copies.root, copies.survey, stamped);
+    offsets.forEach(
+        (partition, offset) ->
+            copies.saveIfAhead(partition, offset, changelogs.get(partition), CLOSED));
     for (Map.Entry<TopicPartition, Long> entry : offsets.entrySet()) {
       TopicPartition partition = entry.getKey();
       long gap = findGap(partition, entry.getValue(), changelogs.get(partition));

@@ -102,38 +102,82 @@ public final class LocalCopies {
     }
   }
 
-  /** Returns a changelog that is not the one from which its copy was made, or null. */
-  TopicPartition findRecreated(Map<TopicPartition, Changelog> changelogs) {
-    for (Map.Entry<TopicPartition, Changelog> entry : changelogs.entrySet()) {
-      CopyStamp stamp = stamps.read(entry.getKey());
-      if (stamp != null && stamp.isOfAnotherTopic(entry.getValue())) {
-        return entry.getKey();
-      }
-    }
-    return null;
+  /** Writes what the open stores of a task have only in memory. */
+  interface Flush {
+    void run() throws IOException;
   }
 
-  /** Sets a task's copy aside and condemns it, unless it must be kept. */
-  void rejectRecreated(TopicPartition partition, Map<TopicPartition, Changelog> changelogs) {
-    TaskId task = survey.taskOf(partition);
-    Path directory = CopyFolders.directoryOf(root, task);
-    String cause = "topic " + partition.topic() + " was deleted and created again";
-    String obstacle = findObstacle(task, changelogs);
-    CopyStamp stamp = stamps.read(partition);
-    if (obstacle == null && stamp != null) {
-      try {
+  /**
+   * Compares the topic ids of a task's changelogs with its stamps. If one has changed, the copy is
+   * set aside, and condemned unless it must be kept.
+   *
+   * @return whether an id has changed
+   */
+  boolean rejectIfRecreated(TaskId task, Map<TopicPartition, Changelog> changelogs, Flush flush) {
+    for (Map.Entry<TopicPartition, Changelog> entry : changelogs.entrySet()) {
+      TopicPartition partition = entry.getKey();
+      CopyStamp stamp = stamps.read(partition);
+      if (stamp != null && stamp.isOfAnotherTopic(entry.getValue())) {
+        // A copy that is kept is set aside too, because Kafka wipes it if its offset is invalid.
+        String failure = trySetAside(partition, stamp.topicId(), flush);
+        String obstacle = failure == null ? findObstacle(task, changelogs) : failure;
+        conclude(task, "topic " + partition.topic() + " was deleted and created again", obstacle);
+        if (failure == null && obstacle != null) {
+          trust(task);
+        }
+        return true;
+      }
+      if (stamp != null && entry.getValue().endOffset < 0) {
         LOG.warn(
-            "The local copy in {} may be the only state that is left of {}. It is set aside in {}"
-                + " for {} days, and you can delete it sooner.",
-            directory,
-            partition.topic(),
-            setAside.save(directory, stamp.topicId()),
-            SetAsideCopies.LIFETIME.toDays());
-      } catch (IOException e) {
-        obstacle = "it cannot be set aside (" + e + ")";
+            "The local copy of {} is used without a check for stale rows, because the brokers"
+                + " refused to describe that partition or to list its offsets.",
+            partition);
       }
     }
-    conclude(task, cause, obstacle);
+    return false;
+  }
+
+  /**
+   * Sets a copy aside if it has records that its changelog has lost, as after an unclean election.
+   * Kafka then wipes the copy, or restores the changelog over it from the beginning. The library
+   * must not take the gaps of that restoration for a reason to discard the copy.
+   */
+  void saveIfAhead(TopicPartition partition, long offset, Changelog changelog, Flush flush) {
+    CopyStamp stamp = stamps.read(partition);
+    if (stamp != null && changelog.endOffset >= 0 && offset > changelog.endOffset) {
+      String failure = trySetAside(partition, stamp.topicId() + "-" + offset, flush);
+      if (failure != null) {
+        LOG.warn("The local copy of {} is ahead of that partition, but {}.", partition, failure);
+      }
+      trust(survey.taskOf(partition));
+    }
+  }
+
+  /** Returns why the directory of a changelog's copy is not set aside, or null if it is. */
+  private String trySetAside(TopicPartition partition, String label, Flush flush) {
+    Path directory = CopyFolders.directoryOf(root, survey.taskOf(partition));
+    try {
+      flush.run();
+      LOG.warn(
+          "The local copy in {} may be the only state that is left of {}. It is set aside in {}"
+              + " for {} days, and you can delete it sooner.",
+          directory,
+          partition.topic(),
+          setAside.save(directory, label),
+          SetAsideCopies.LIFETIME.toDays());
+      return null;
+    } catch (IOException e) {
+      return "it cannot be set aside (" + e + ")";
+    }
+  }
+
+  /** Replaces the stamps of a copy that goes on with its changelogs as they are now. */
+  private void trust(TaskId task) {
+    Set<TopicPartition> stamped = stamps.list(task);
+    stamps.delete(task);
+    if (!task.equals(StoreSurvey.GLOBAL)) {
+      stamped.forEach(sampler::opened);
+    }
   }
 
   /** Condemns a task's copy, unless it must be kept. */

@@ -1,5 +1,7 @@
 package io.headgate.streams.stores;
 
+import io.headgate.streams.stores.Reading.Check;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
@@ -8,9 +10,9 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
 import java.util.stream.Collectors;
@@ -19,8 +21,11 @@ import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.OffsetOutOfRangeException;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.utils.Utils;
+import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.TaskId;
 
 /**
@@ -39,48 +44,12 @@ public final class RestoreGuard implements FetchListener {
    */
   private static final long PROMOTION_MAX_NANOS = TimeUnit.SECONDS.toNanos(5);
 
-  private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
-
-  /** The lookup of one task's changelogs. */
-  private static final class Check {
-    final long startedAtNanos = System.nanoTime();
-    final CompletableFuture<Map<TopicPartition, Changelog>> lookup;
-    boolean hasComparedIds;
-
-    /** Whether the copy is condemned or kept, so that further gaps change nothing. */
-    boolean isConcluded;
-
-    Check(CompletableFuture<Map<TopicPartition, Changelog>> lookup) {
-      this.lookup = lookup;
-    }
-  }
-
-  /** One assigned changelog. */
-  private static final class Reading {
-    /** The first offset that the copy lacked when the changelog was assigned. */
-    long offset;
-
-    /** Where Kafka has positioned the consumer. It skips the expired records of a window store. */
-    long soughtOffset;
-
-    /** Null if the copy needs no check. */
-    Check check;
-
-    /** Null until the first poll after the lookup, and after each seek. */
-    GapFinder finder;
-
-    boolean isFindingGaps() {
-      return finder != null && !finder.isDone() && !check.isConcluded;
-    }
-
-    boolean isPending() {
-      return check != null && finder == null;
-    }
-  }
+  private static final long RETRY_MS = 1_000;
 
   private final LocalCopies copies;
   private final Consumer<byte[], byte[]> consumer;
   private final ToLongFunction<TopicPartition> offsetOfCopy;
+  private final BiFunction<TopicPartition, String, StateStore> openStore;
   private final Map<TopicPartition, Reading> readings = new HashMap<>();
 
   /** When each changelog of a sound copy left the consumer. */
@@ -95,14 +64,17 @@ public final class RestoreGuard implements FetchListener {
    * @param copies the application's copies
    * @param consumer the consumer, without this guard
    * @param offsetOfCopy the first offset that the store of a registered changelog lacks
+   * @param openStore a store, by its name, of the task that has a registered changelog
    */
   public RestoreGuard(
       LocalCopies copies,
       Consumer<byte[], byte[]> consumer,
-      ToLongFunction<TopicPartition> offsetOfCopy) {
+      ToLongFunction<TopicPartition> offsetOfCopy,
+      BiFunction<TopicPartition, String, StateStore> openStore) {
     this.copies = copies;
     this.consumer = consumer;
     this.offsetOfCopy = offsetOfCopy;
+    this.openStore = openStore;
   }
 
   /**
@@ -110,9 +82,10 @@ public final class RestoreGuard implements FetchListener {
    * before its check.
    *
    * @param partitions the changelogs whose end offsets Kafka has just requested
+   * @param endOffsets Kafka's own request
    * @throws TimeoutException if the brokers have not answered
    */
-  public void awaitLookups(Collection<TopicPartition> partitions) {
+  public void awaitLookups(Collection<TopicPartition> partitions, KafkaFuture<?> endOffsets) {
     prepared = Map.of();
     Map<TaskId, Check> checks = startChecks(partitions, Map.of());
     try {
@@ -120,6 +93,9 @@ public final class RestoreGuard implements FetchListener {
         check.lookup.get();
       }
     } catch (ExecutionException e) {
+      // Kafka tries again at once, but the lookup of a missing topic fails at once too.
+      endOffsets.toCompletionStage().toCompletableFuture().exceptionally(failure -> null).join();
+      Utils.sleep(RETRY_MS);
       throw new TimeoutException("Cannot check the local copies of " + checks.keySet(), e);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
@@ -145,8 +121,8 @@ public final class RestoreGuard implements FetchListener {
     prepared = Map.of();
     for (TopicPartition partition : assigned) {
       Reading reading = new Reading();
-      reading.offset = offsetOfCopy.applyAsLong(partition);
-      reading.check = checks.get(copies.survey.taskOf(partition));
+      Check check = checks.get(copies.survey.taskOf(partition));
+      reading.begin(check, offsetOfCopy.applyAsLong(partition), System.currentTimeMillis());
       readings.put(partition, reading);
       releasedAtNanos.remove(partition);
       copies.sampler.opened(partition);
@@ -168,7 +144,8 @@ public final class RestoreGuard implements FetchListener {
   }
 
   private void release(TopicPartition partition, Reading reading) {
-    if (!reading.isPending() && !reading.isFindingGaps() && !isCondemned(partition)) {
+    boolean isChecked = !reading.isPending() && !reading.isFindingGaps();
+    if (isChecked && !reading.isIdle(System.currentTimeMillis()) && !isCondemned(partition)) {
       releasedAtNanos.put(partition, System.nanoTime());
     }
   }
@@ -210,7 +187,12 @@ public final class RestoreGuard implements FetchListener {
    * @throws OffsetOutOfRangeException for each copy that is to be discarded
    */
   public ConsumerRecords<byte[], byte[]> poll(Supplier<ConsumerRecords<byte[], byte[]>> poll) {
+    return poll(poll, System.currentTimeMillis());
+  }
+
+  ConsumerRecords<byte[], byte[]> poll(Supplier<ConsumerRecords<byte[], byte[]>> poll, long nowMs) {
     repeatFailedLookups();
+    checkIdleCopies(nowMs);
     readings.forEach(this::applyLookup);
     throwIfCondemned(ConsumerRecords.empty());
     Set<TopicPartition> held = unpaused(readings.keySet());
@@ -220,13 +202,13 @@ public final class RestoreGuard implements FetchListener {
     try {
       records = poll.get();
     } catch (OffsetOutOfRangeException e) {
-      e.partitions().forEach(this::checkBeforeWipe);
+      e.offsetOutOfRangePartitions().forEach(this::checkBeforeWipe);
       throw e;
     } finally {
       consumer.resume(held);
     }
     readings.forEach(
-        (partition, reading) -> findGap(partition, reading, records.records(partition)));
+        (partition, reading) -> findGap(partition, reading, records.records(partition), nowMs));
     throwIfCondemned(records);
     return records;
   }
@@ -251,7 +233,8 @@ public final class RestoreGuard implements FetchListener {
         (partition, reading) -> {
           if (reading.isPending()
               && reading.check.lookup.isCompletedExceptionally()
-              && System.nanoTime() - reading.check.startedAtNanos > RETRY_NANOS) {
+              && System.nanoTime() - reading.check.startedAtNanos
+                  > TimeUnit.MILLISECONDS.toNanos(RETRY_MS)) {
             tasks.add(copies.survey.taskOf(partition));
           }
         });
@@ -264,19 +247,45 @@ public final class RestoreGuard implements FetchListener {
         });
   }
 
+  /** Checks the copies that Kafka is updating again, from the consumer's position. */
+  private void checkIdleCopies(long nowMs) {
+    Map<TopicPartition, Long> positions = new HashMap<>();
+    readings.forEach(
+        (partition, reading) -> {
+          if (reading.isIdle(nowMs) && !reading.isPending() && !reading.isFindingGaps()) {
+            positions.put(partition, -1L);
+          }
+        });
+    positions.keySet().retainAll(unpaused(positions.keySet()));
+    positions.replaceAll((partition, unknown) -> positionOf(consumer, partition));
+    positions.values().removeIf(position -> position < 0);
+    Map<TaskId, Check> checks = startChecks(positions.keySet(), Map.of());
+    positions.forEach(
+        (partition, position) ->
+            readings
+                .get(partition)
+                .begin(checks.get(copies.survey.taskOf(partition)), position, nowMs));
+  }
+
   /**
-   * A topic that is created again under a standby makes its offset invalid. Kafka then wipes the
-   * copy under exactly-once, so it must be set aside first.
+   * An offset becomes invalid if the topic is created again, or loses its last records. Kafka then
+   * wipes the copy under exactly-once, so it must be set aside first.
    */
-  private void checkBeforeWipe(TopicPartition partition) {
-    if (readings.containsKey(partition) && !isCondemned(partition)) {
-      TaskId task = copies.survey.taskOf(partition);
-      Map<TopicPartition, Changelog> changelogs =
-          lookUp(Set.of(task)).get(task).lookup.exceptionally(failure -> Map.of()).join();
-      TopicPartition recreated = copies.findRecreated(changelogs);
-      if (recreated != null) {
-        copies.rejectRecreated(recreated, changelogs);
-      }
+  private void checkBeforeWipe(TopicPartition partition, long offset) {
+    if (!readings.containsKey(partition) || isCondemned(partition)) {
+      return;
+    }
+    TaskId task = copies.survey.taskOf(partition);
+    Map<TopicPartition, Changelog> changelogs =
+        lookUp(Set.of(task)).get(task).lookup.exceptionally(failure -> null).join();
+    if (changelogs != null && !copies.rejectIfRecreated(task, changelogs, () -> flush(partition))) {
+      copies.saveIfAhead(partition, offset, changelogs.get(partition), () -> flush(partition));
+    }
+  }
+
+  private void flush(TopicPartition partition) throws IOException {
+    for (Store store : copies.survey.persistentStoresOf(copies.survey.taskOf(partition))) {
+      new StoreLayers(openStore.apply(partition, store.name)).flush();
     }
   }
 
@@ -286,11 +295,10 @@ public final class RestoreGuard implements FetchListener {
       return;
     }
     Map<TopicPartition, Changelog> changelogs = check.lookup.join();
-    TopicPartition recreated = check.hasComparedIds ? null : copies.findRecreated(changelogs);
-    check.hasComparedIds = true;
-    if (recreated != null && !isCondemned(partition)) {
-      copies.rejectRecreated(recreated, changelogs);
-      check.isConcluded = true;
+    if (!check.hasComparedIds && !isCondemned(partition)) {
+      check.hasComparedIds = true;
+      TaskId task = copies.survey.taskOf(partition);
+      check.isConcluded = copies.rejectIfRecreated(task, changelogs, () -> flush(partition));
     }
     CopyStamp stamp = copies.stamps.read(partition);
     if (stamp == null) {
@@ -302,13 +310,19 @@ public final class RestoreGuard implements FetchListener {
   }
 
   private void findGap(
-      TopicPartition partition, Reading reading, List<ConsumerRecord<byte[], byte[]>> records) {
+      TopicPartition partition,
+      Reading reading,
+      List<ConsumerRecord<byte[], byte[]>> records,
+      long nowMs) {
+    if (!records.isEmpty()) {
+      reading.activeAtMs = nowMs;
+    }
     if (!reading.isFindingGaps()) {
       return;
     }
     Check check = reading.check;
     long position = positionOf(consumer, partition);
-    long gap = reading.finder.find(records, position, System.currentTimeMillis());
+    long gap = reading.finder.find(records, position, nowMs);
     if (gap != GapFinder.NONE) {
       copies.rejectGap(partition, gap, check.lookup.join());
       check.isConcluded = true;

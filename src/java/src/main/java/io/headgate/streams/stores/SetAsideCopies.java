@@ -34,10 +34,11 @@ final class SetAsideCopies {
   }
 
   /**
-   * Returns the place of the saved directory. Its name has the topic id, so no other replaces it.
+   * Returns the place of the saved directory. The label tells it from other copies of that
+   * directory, so that none replaces it.
    */
-  synchronized Path save(Path directory, String formerTopicId) throws IOException {
-    Path target = folder.resolve(directory.getFileName() + "-" + formerTopicId);
+  synchronized Path save(Path directory, String label) throws IOException {
+    Path target = folder.resolve(directory.getFileName() + "-" + label);
     Path partial = target.resolveSibling(target.getFileName() + ".partial");
     Files.createDirectories(folder);
     try {
@@ -75,15 +76,17 @@ final class SetAsideCopies {
   }
 
   private static void snapshot(Path source, Path target) throws IOException {
+    // A copy that an operator moves back must not be discarded again because of its stamps.
+    // Closing any descriptor of the file LOCK would release RocksDB's lock on it.
+    if (source.endsWith(StampFiles.FOLDER)
+        || source.endsWith("LOCK") && Files.isRegularFile(source)) {
+      return;
+    }
     if (Files.isDirectory(source)) {
       Files.createDirectory(target);
       for (Path entry : CopyFolders.list(source)) {
         snapshot(entry, target.resolve(entry.getFileName()));
       }
-      return;
-    }
-    // Closing any descriptor of the file LOCK would release RocksDB's lock on it.
-    if (source.endsWith("LOCK")) {
       return;
     }
     try {

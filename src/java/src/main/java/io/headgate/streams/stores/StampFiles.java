@@ -22,8 +22,9 @@ import org.slf4j.LoggerFactory;
  * stamp too. No failure of a stamp's file reaches the caller.
  */
 final class StampFiles {
+  static final String FOLDER = ".headgate";
+
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
-  private static final String FOLDER = ".headgate";
   private static final Pattern FILE_NAME = Pattern.compile("(.+)-(\\d{1,9})");
   private static final int BYTES_MAX = 16_384;
 
@@ -75,6 +76,17 @@ final class StampFiles {
     }
     partitions.removeIf(partition -> !survey.taskOf(partition).equals(task));
     return partitions;
+  }
+
+  /** Deletes the stamps of a task, whose copy is then trusted. */
+  synchronized void delete(TaskId task) {
+    for (TopicPartition partition : list(task)) {
+      try {
+        Files.delete(fileOf(partition));
+      } catch (IOException e) {
+        warnOnce("Cannot delete the stamp " + fileOf(partition) + " (" + e + ")");
+      }
+    }
   }
 
   Path fileOf(TopicPartition partition) {

@@ -49,6 +49,10 @@ class LocalCopiesTest {
     return instance.copies.lookUp.apply(partitions).results(partitions).join();
   }
 
+  private boolean rejectIfRecreated() {
+    return instance.copies.rejectIfRecreated(TASK, lookUp(), () -> {});
+  }
+
   private List<String> storesLeftAfterGap() {
     instance.copies.rejectGap(ROWS, 100, lookUp());
     return storesLeft();
@@ -122,21 +126,40 @@ class LocalCopiesTest {
   @Test
   void takesOnlyAnotherKnownTopicIdForAChange() throws Exception {
     open(false, store("rows"));
-    assertNull(instance.copies.findRecreated(lookUp()));
+    assertFalse(rejectIfRecreated());
     instance.topicId = Uuid.ZERO_UUID;
-    assertNull(instance.copies.findRecreated(lookUp()));
+    assertFalse(rejectIfRecreated());
     instance.topicId = LATER_ID;
-    assertEquals(ROWS, instance.copies.findRecreated(lookUp()));
+    assertTrue(rejectIfRecreated());
   }
 
   @Test
   void setsAllStoresAsideIfOneTopicWasCreatedAgain() throws Exception {
     open(false, store("rows"), store("other"));
     instance.topicId = LATER_ID;
-    instance.copies.rejectRecreated(ROWS, lookUp());
+    assertTrue(rejectIfRecreated());
     assertEquals(List.of(), storesLeft());
     assertEquals("rows", Files.readString(instance.setAsideFileOf("rows")));
     assertEquals("rows", Files.readString(instance.setAsideFileOf("other")));
+  }
+
+  @Test
+  void setsACopyAsideThatIsKeptAndThenTrustsIt() throws Exception {
+    open(true, store("rows"), store("other").withLoggingDisabled());
+    instance.topicId = LATER_ID;
+    assertTrue(rejectIfRecreated());
+    assertEquals(List.of("rows", "other"), storesLeft());
+    assertEquals("rows", Files.readString(instance.setAsideFileOf("other")));
+    assertFalse(rejectIfRecreated());
+  }
+
+  @Test
+  void setsNoStampAside() throws Exception {
+    open(false, store("rows"));
+    instance.topicId = LATER_ID;
+    assertTrue(rejectIfRecreated());
+    Path saved = instance.setAsideFileOf("rows").getParent().getParent().getParent();
+    assertEquals(List.of(saved.resolve("rocksdb")), CopyFolders.list(saved));
   }
 
   @Test
@@ -144,7 +167,7 @@ class LocalCopiesTest {
     open(false, store("rows"));
     Files.createFile(root.resolve("headgate-set-aside"));
     instance.topicId = LATER_ID;
-    instance.copies.rejectRecreated(ROWS, lookUp());
+    assertTrue(rejectIfRecreated());
     assertEquals(List.of("rows"), storesLeft());
   }
 

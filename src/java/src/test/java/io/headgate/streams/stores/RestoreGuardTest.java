@@ -13,6 +13,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -23,11 +24,17 @@ import java.util.Set;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.MockConsumer;
 import org.apache.kafka.clients.consumer.OffsetOutOfRangeException;
+import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.TimeoutException;
+import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
+import org.apache.kafka.streams.processor.StateStore;
+import org.apache.kafka.streams.state.Stores;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.rocksdb.RocksDB;
+import org.rocksdb.WriteOptions;
 
 /** Calls the guard as Kafka's changelog reader does. Each copy continues from offset 100. */
 class RestoreGuardTest {
@@ -38,11 +45,15 @@ class RestoreGuardTest {
   private final MockConsumer<byte[], byte[]> consumer = new MockConsumer<>("none");
   private FakeInstance instance;
   private RestoreGuard guard;
+  private StateStore openStore;
+  private long laterByMs;
 
   @BeforeEach
   void createGuard() throws Exception {
     instance = new FakeInstance(root, false, store("rows"));
-    guard = new RestoreGuard(instance.copies, consumer, partition -> STAMPED_END);
+    guard =
+        new RestoreGuard(
+            instance.copies, consumer, partition -> STAMPED_END, (partition, name) -> openStore);
   }
 
   private void assign(TopicPartition... partitions) {
@@ -51,6 +62,10 @@ class RestoreGuardTest {
     for (TopicPartition partition : partitions) {
       seek(partition, STAMPED_END);
     }
+  }
+
+  private void awaitLookup() {
+    guard.awaitLookups(List.of(ROWS), KafkaFuture.completedFuture(null));
   }
 
   private void seek(TopicPartition partition, long offset) {
@@ -67,7 +82,9 @@ class RestoreGuardTest {
 
   private List<Long> poll() {
     List<Long> offsets = new ArrayList<>();
-    guard.poll(() -> consumer.poll(Duration.ZERO)).forEach(record -> offsets.add(record.offset()));
+    guard
+        .poll(() -> consumer.poll(Duration.ZERO), System.currentTimeMillis() + laterByMs)
+        .forEach(record -> offsets.add(record.offset()));
     return offsets;
   }
 
@@ -95,7 +112,7 @@ class RestoreGuardTest {
   @Test
   void trustsACopyWithoutAStampAndAsksNothing() throws Exception {
     instance.writeCopy("rows", 0);
-    guard.awaitLookups(List.of(ROWS));
+    awaitLookup();
     assign(ROWS);
     offer(ROWS, 105);
     assertEquals(List.of(105L), poll());
@@ -199,9 +216,9 @@ class RestoreGuardTest {
   void makesKafkaRepeatTheLookupOfAnActiveTaskAfterATimeout() throws Exception {
     instance.writeStampedCopy("rows", 0, 0);
     instance.failures.put("describeConfigs", new TimeoutException("No answer"));
-    assertThrows(TimeoutException.class, () -> guard.awaitLookups(List.of(ROWS)));
+    assertThrows(TimeoutException.class, () -> awaitLookup());
     instance.failures.clear();
-    guard.awaitLookups(List.of(ROWS));
+    awaitLookup();
     assign(ROWS);
     offer(ROWS, 100);
     assertEquals(List.of(100L), poll());
@@ -215,7 +232,7 @@ class RestoreGuardTest {
     assign(ROWS);
     poll();
     assign();
-    guard.awaitLookups(List.of(ROWS));
+    awaitLookup();
     assign(ROWS);
     assertEquals(1, instance.lookups);
   }
@@ -226,7 +243,7 @@ class RestoreGuardTest {
     assign(ROWS);
     poll();
     assign();
-    guard.awaitLookups(List.of(ROWS));
+    awaitLookup();
     assign(ROWS);
     offer(ROWS, 105);
     assertRejects(ROWS);
@@ -239,5 +256,80 @@ class RestoreGuardTest {
     consumer.setPollException(new OffsetOutOfRangeException(Map.of(ROWS, STAMPED_END)));
     assertRejects(ROWS);
     assertFalse(instance.copies.folders.isCondemned(TASK));
+  }
+
+  @Test
+  void setsACopyAsideThatIsAheadOfItsLogAndKeepsItThroughTheNextRestoration() throws Exception {
+    instance.writeStampedCopy("rows", 0, OLD_MS);
+    instance.endOffset = 90;
+    assign(ROWS);
+    consumer.setPollException(new OffsetOutOfRangeException(Map.of(ROWS, STAMPED_END)));
+    assertRejects(ROWS);
+    assertEquals(1, CopyFolders.list(root.resolve("headgate-set-aside")).size());
+    consumer.unsubscribe();
+    guard = new RestoreGuard(instance.copies, consumer, partition -> 0, (partition, name) -> null);
+    assign(ROWS);
+    seek(ROWS, 0);
+    offer(ROWS, 7, 80);
+    assertEquals(List.of(7L, 80L), poll());
+  }
+
+  @Test
+  void setsAsideTheRowsThatALiveStandbyHasOnlyInMemory() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    Files.delete(instance.fileOf("rows", 0));
+    assign(ROWS);
+    poll();
+    RocksDB.loadLibrary();
+    try (RocksDB db = RocksDB.open(instance.fileOf("rows", 0).getParent().toString());
+        WriteOptions withoutLog = new WriteOptions().setDisableWAL(true)) {
+      db.put(withoutLog, new byte[] {1}, new byte[] {7});
+      openStore = Stores.persistentKeyValueStore("rows").get();
+      Field field = openStore.getClass().getDeclaredField("db");
+      field.setAccessible(true);
+      field.set(openStore, db);
+      instance.topicId = LATER_ID;
+      consumer.setPollException(new OffsetOutOfRangeException(Map.of(ROWS, STAMPED_END)));
+      assertRejects(ROWS);
+    }
+    try (RocksDB saved = RocksDB.open(instance.setAsideFileOf("rows").getParent().toString())) {
+      assertEquals(7, saved.get(new byte[] {1})[0]);
+    }
+  }
+
+  @Test
+  void checksAStandbyAgainThatWasPausedForDays() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    instance.endOffset = STAMPED_END;
+    assign(ROWS);
+    poll();
+    instance.endOffset = 110;
+    laterByMs = OLD_MS;
+    offer(ROWS, 105);
+    assertRejects(ROWS);
+  }
+
+  @Test
+  void keepsAQuietStandbyHoweverLongItRuns() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    instance.endOffset = STAMPED_END;
+    assign(ROWS);
+    poll();
+    laterByMs = OLD_MS;
+    poll();
+    offer(ROWS, 105);
+    assertEquals(List.of(105L), poll());
+    assertEquals(2, instance.lookups);
+  }
+
+  @Test
+  void waitsBeforeKafkaRepeatsTheLookupOfAMissingTopic() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    instance.failures.put("describeTopics", new UnknownTopicOrPartitionException("Missing"));
+    long startMs = System.currentTimeMillis();
+    while (System.currentTimeMillis() - startMs < 500) {
+      assertThrows(TimeoutException.class, this::awaitLookup);
+    }
+    assertEquals(1, instance.lookups);
   }
 }

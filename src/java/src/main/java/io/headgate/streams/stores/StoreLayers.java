@@ -1,0 +1,94 @@
+package io.headgate.streams.stores;
+
+import java.io.IOException;
+import java.lang.reflect.Field;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.processor.StateStore;
+import org.rocksdb.RocksDB;
+import org.rocksdb.RocksDBException;
+
+/**
+ * Looks through the layers, adapters and segments in which Kafka wraps a store. Each has the next
+ * in a field. The fields are found by their values, so their names do not matter.
+ */
+final class StoreLayers {
+  /** The prefix comes from a class, because a shaded jar can relocate the package. */
+  private static final String KAFKA_PREFIX = KafkaStreams.class.getPackageName() + ".";
+
+  /** A versioned store's layers also refer back, so each is visited once. */
+  private final Set<Object> layers = Collections.newSetFromMap(new IdentityHashMap<>());
+
+  StoreLayers(StateStore store) {
+    visit(store);
+  }
+
+  boolean areAllKafkas() {
+    return layers.stream().allMatch(StoreLayers::isKafkas);
+  }
+
+  /** Writes the rows that RocksDB has only in memory, which Kafka leaves until the store closes. */
+  void flush() throws IOException {
+    for (Object layer : layers) {
+      for (Object value : isKafkas(layer) ? fieldValues(layer) : List.of()) {
+        if (value != null && value.getClass().getName().equals("org.rocksdb.RocksDB")) {
+          Database.flush(value);
+        }
+      }
+    }
+  }
+
+  private void visit(Object layer) {
+    if (layer == null || !layers.add(layer) || !isKafkas(layer)) {
+      return;
+    }
+    for (Object value : fieldValues(layer)) {
+      if (value instanceof StateStore || isSegments(value)) {
+        visit(value);
+      } else if (value instanceof Map && isSegments(layer)) {
+        ((Map<?, ?>) value)
+            .values().stream().filter(StateStore.class::isInstance).forEach(this::visit);
+      }
+    }
+  }
+
+  private static boolean isKafkas(Object object) {
+    return object.getClass().getName().startsWith(KAFKA_PREFIX);
+  }
+
+  private static boolean isSegments(Object object) {
+    return object != null && isKafkas(object) && object.getClass().getName().contains("Segments");
+  }
+
+  private static List<Object> fieldValues(Object layer) {
+    List<Object> values = new ArrayList<>();
+    for (Class<?> type = layer.getClass(); type != Object.class; type = type.getSuperclass()) {
+      for (Field field : type.getDeclaredFields()) {
+        try {
+          values.add(field.trySetAccessible() ? field.get(layer) : null);
+        } catch (IllegalAccessException e) {
+          throw new KafkaException("Direct mode cannot read " + field, e);
+        }
+      }
+    }
+    return values;
+  }
+
+  /** A class of its own, because an application without RocksDB stores may lack that library. */
+  private static final class Database {
+    static void flush(Object database) throws IOException {
+      try {
+        // Unlike flush(), this call covers every column family.
+        ((RocksDB) database).getLiveFiles(true);
+      } catch (RocksDBException e) {
+        throw new IOException(e.getMessage(), e);
+      }
+    }
+  }
+}
