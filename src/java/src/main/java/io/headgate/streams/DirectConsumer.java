@@ -2,6 +2,7 @@ package io.headgate.streams;
 
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -15,12 +16,14 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
 import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
+import org.apache.kafka.clients.consumer.internals.StreamsRebalanceListener;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.GroupAuthorizationException;
 import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.utils.Timer;
 import org.apache.kafka.streams.internals.ConsumerWrapper;
+import org.apache.kafka.streams.processor.internals.TaskManager;
 
 /**
  * Sends the group requests of a stream thread's main consumer to Headgate. Kafka Streams installs
@@ -33,6 +36,7 @@ public final class DirectConsumer extends ConsumerWrapper {
   private Member member;
   private int topologyEpoch;
   private InstanceStores stores;
+  private TaskManager tasks;
 
   /** Null until the first poll, because another thread creates the consumer. */
   private volatile Thread streamThread;
@@ -54,9 +58,9 @@ public final class DirectConsumer extends ConsumerWrapper {
       String groupId = String.valueOf(config.get(ConsumerConfig.GROUP_ID_CONFIG));
       topologyEpoch = DirectConfig.topologyEpoch(config);
       StreamsRebalanceData topology = rebalanceData.orElseThrow(DirectConfig::classicProtocol);
-      stores =
-          InstanceStores.attach(
-              new StateInternals(config), topology, groupId, member.isExactlyOnce);
+      StateInternals state = new StateInternals(config);
+      tasks = state.tasks();
+      stores = InstanceStores.attach(state, topology, groupId, member.isExactlyOnce);
       OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
       CoordinatorRequestManager coordinatorManager = KafkaInternals.coordinatorManager(consumer);
@@ -163,6 +167,11 @@ public final class DirectConsumer extends ConsumerWrapper {
   public void close(CloseOptions options) {
     member.staysInGroup = stores.report.hasOnlyCopy() && StateInternals.isInstanceClosing();
     super.close(options);
+  }
+
+  @Override
+  public void subscribe(Collection<String> topics, StreamsRebalanceListener listener) {
+    super.subscribe(topics, AssignmentRetry.wrap(listener, tasks, stores.copies::maintain));
   }
 
   @Override

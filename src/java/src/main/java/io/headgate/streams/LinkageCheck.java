@@ -81,6 +81,7 @@ final class LinkageCheck {
       missing.addAll(KafkaInternals.missingNames());
       missing.addAll(StateInternals.missingNames());
       missing.addAll(FetchInternals.missingNames());
+      missing.addAll(AssignmentRetry.missingNames());
     } catch (LinkageError e) {
       // A class of the library does not load without a class of Kafka, which the error names.
       missing.add(e.toString());

@@ -95,6 +95,10 @@ final class StateInternals {
     return directory;
   }
 
+  TaskManager tasks() {
+    return references.taskManager;
+  }
+
   Admin admin() {
     return references.adminClient;
   }

@@ -120,6 +120,7 @@ final class LinkageCheckTest {
     "stateManager, ChangelogMetadata.stateManager",
     "streamsMetrics, StreamThread.streamsMetrics",
     "changelogOffsets, ProcessorStateManager.changelogOffsets()",
+    "handleCorruption, TaskManager.handleCorruption(Set)",
     "delegate, KafkaConsumer.delegate",
     "records, PartitionData.records",
     "buffer, MemoryRecords.buffer",

@@ -51,6 +51,7 @@ final class FakeInstance {
   final Map<TaskId, Thread> owners = new ConcurrentHashMap<>();
   final Set<String> movable = new HashSet<>();
   final LocalCopies copies;
+  final Admin admin;
 
   /** What the brokers say about every topic. */
   Uuid topicId = FORMER_ID;
@@ -68,22 +69,31 @@ final class FakeInstance {
 
   FakeInstance(Path root, boolean isExactlyOnce, StoreBuilder<?>... stores) throws Exception {
     this.root = root;
+    admin =
+        (Admin)
+            Proxy.newProxyInstance(
+                Admin.class.getClassLoader(),
+                new Class<?>[] {Admin.class},
+                (proxy, method, args) -> request(method.getName(), args == null ? null : args[0]));
+    LocalCopies.Directory directory = new LocalCopies.Directory(root, new Object(), owners);
+    copies =
+        new LocalCopies(
+            Fixtures.survey(topology(stores)),
+            directory,
+            admin,
+            "app",
+            isExactlyOnce,
+            movable::contains);
+  }
+
+  static Topology topology(StoreBuilder<?>... stores) {
     Processor<Object, Object, Void, Void> unused = record -> {};
     Topology topology = new Topology().addSource("source", "in");
     topology.addProcessor("processor", () -> unused::process, "source");
     for (StoreBuilder<?> store : stores) {
       topology.addStateStore(store, "processor");
     }
-    Admin admin =
-        (Admin)
-            Proxy.newProxyInstance(
-                Admin.class.getClassLoader(),
-                new Class<?>[] {Admin.class},
-                (proxy, method, args) -> request(method.getName(), args[0]));
-    LocalCopies.Directory directory = new LocalCopies.Directory(root, new Object(), owners);
-    copies =
-        new LocalCopies(
-            Fixtures.survey(topology), directory, admin, "app", isExactlyOnce, movable::contains);
+    return topology;
   }
 
   static StoreBuilder<?> store(String name) {
@@ -128,7 +138,7 @@ final class FakeInstance {
   }
 
   @SuppressWarnings("unchecked")
-  private Object request(String method, Object argument) {
+  private synchronized Object request(String method, Object argument) {
     switch (method) {
       case "describeTopics":
         lookups++;
@@ -141,6 +151,10 @@ final class FakeInstance {
       case "listOffsets":
         Map<TopicPartition, OffsetSpec> specs = (Map<TopicPartition, OffsetSpec>) argument;
         return new ListOffsetsResult(futures(method, specs.keySet(), p -> offset(specs.get(p))));
+      case "close":
+      case "registerMetricForSubscription":
+      case "unregisterMetricFromSubscription":
+        return null;
       default:
         throw new UnsupportedOperationException(method);
     }
