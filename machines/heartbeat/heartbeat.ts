@@ -15,6 +15,7 @@ import { handleRemovalEvent } from '../membership/remove-member.ts';
 import { replaceMember } from '../membership/replace-member.ts';
 import {
   answerChallenge,
+  NO_RESTART,
   recognizeRestart,
   releasePredecessor,
 } from '../membership/restarted-thread.ts';
@@ -138,12 +139,15 @@ function decideJoin(
       : new DecisionBuilder(entry, context);
   const search = awaitPatterns(builder, request);
   if (search !== undefined) return search;
-  const { predecessor, waiting: challenged } = recognizeRestart(builder, request, client);
+  const awaitAbsent = (): HeartbeatDecision | undefined =>
+    awaitAbsentCanary(builder, request, client) ?? awaitFullStop(builder, request, client);
+  // A challenge would extend the very sessions whose end such a join awaits.
+  const { predecessor, waiting: challenged } =
+    awaitAbsent() === undefined ? recognizeRestart(builder, request, client) : NO_RESTART;
   const waiting =
     challenged ??
     (predecessor ? undefined : awaitStaticPredecessor(builder, request, client)) ??
-    awaitAbsentCanary(builder, request, client) ??
-    awaitFullStop(builder, request, client);
+    awaitAbsent();
   if (waiting !== undefined) return waiting;
   let join: JoinKind = predecessor
     ? { kind: 'replace', holder: predecessor }

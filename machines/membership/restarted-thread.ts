@@ -34,7 +34,7 @@ export type Restart = {
   readonly waiting?: HeartbeatDecision;
 };
 
-const NO_RESTART: Restart = {};
+export const NO_RESTART: Restart = {};
 
 /** Finds the predecessor of a joining Java thread, and challenges those that may be alive. */
 export function recognizeRestart(

@@ -197,6 +197,25 @@ describe('a process with a store without a changelog', () => {
     expect([group.activeTasks('a'), group.moves]).to.deep.equal([tasks, []]);
   });
 
+  it('waits for only one session when a full stop changes the topology', async () => {
+    const group = await RestartingGroup.start(SHAPE);
+    for (const process of 'abc') await group.stop(process, 'clean');
+    for (const process of 'abc') group.launch(process, { topology: STATELESS });
+    await group.run(55_000);
+    expect([group.activeTasks('a', 'b', 'c').length, group.errors]).to.deep.equal([7, []]);
+  });
+
+  it('waits for only one session when its topology update is rolled back', async () => {
+    const group = await RestartingGroup.start({ ...SHAPE, threads: { a: 2, b: 2, c: 2 } });
+    await group.stop('a', 'clean');
+    group.launch('a', { topology: { ...STATEFUL, epoch: 1 } });
+    await group.settle();
+    await group.stop('a', 'clean');
+    group.launch('a');
+    await group.run(55_000);
+    expect([group.activeTasks('a', 'b', 'c').length, group.errors]).to.deep.equal([7, []]);
+  });
+
   it('takes the tasks of threads whose numbers do not return', async () => {
     const group = await RestartingGroup.start(SHAPE);
     const tasks = group.activeTasks('a');
