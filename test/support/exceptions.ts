@@ -74,6 +74,7 @@ export const EXCEPTIONS = {
   warmupsDisabled: ofPromise(4, 'warm-ups are disabled'),
   clientWithoutOffsets: ofPromise(4, 'clients before 4.4'),
   unloggedStore: ofPromise(4, 'a store without a changelog starts empty'),
+  uncheckedStaleCopy: ofPromise(4, 'a task can go to a stale copy'),
   receiverFailed: ofPromise(4, 'a receiver that fails after its last heartbeat'),
   grantedTaskFellBehind: ofPromise(4, 'a granted task can fall behind again'),
   receiverBeganToDrain: gapWithoutAction(4, 'the receiver begins to drain too'),
