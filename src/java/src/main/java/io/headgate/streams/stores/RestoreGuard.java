@@ -247,17 +247,21 @@ public final class RestoreGuard implements FetchListener {
         });
   }
 
-  /** Checks the copies that Kafka is updating again, from the consumer's position. */
+  /**
+   * Checks the copies that Kafka is updating again, from the consumer's position. An unfinished
+   * check is replaced too, because it would stop where the log ended when it began.
+   */
   private void checkIdleCopies(long nowMs) {
     Map<TopicPartition, Long> positions = new HashMap<>();
-    readings.forEach(
-        (partition, reading) -> {
-          if (reading.isIdle(nowMs) && !reading.isPending() && !reading.isFindingGaps()) {
-            positions.put(partition, -1L);
-          }
-        });
-    positions.keySet().retainAll(unpaused(positions.keySet()));
-    positions.replaceAll((partition, unknown) -> positionOf(consumer, partition));
+    for (TopicPartition partition : unpaused(readings.keySet())) {
+      Reading reading = readings.get(partition);
+      if (reading.isIdle(nowMs) && !reading.isPending()) {
+        // A finder has already passed the batches that the consumer has yet to return.
+        positions.put(
+            partition,
+            reading.isFindingGaps() ? reading.finder.next() : positionOf(consumer, partition));
+      }
+    }
     positions.values().removeIf(position -> position < 0);
     Map<TaskId, Check> checks = startChecks(positions.keySet(), Map.of());
     positions.forEach(

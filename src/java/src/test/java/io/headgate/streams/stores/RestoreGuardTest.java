@@ -310,6 +310,19 @@ class RestoreGuardTest {
   }
 
   @Test
+  void checksAStandbyAgainThatWasPausedBeforeItsCheckEnded() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    instance.endOffset = 103;
+    assign(ROWS);
+    offer(ROWS, 100);
+    poll();
+    instance.endOffset = 110;
+    laterByMs = OLD_MS;
+    offer(ROWS, 101, 102, 105);
+    assertRejects(ROWS);
+  }
+
+  @Test
   void keepsAQuietStandbyHoweverLongItRuns() throws Exception {
     instance.writeStampedCopy("rows", 0, 0);
     instance.endOffset = STAMPED_END;
