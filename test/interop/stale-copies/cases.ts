@@ -19,6 +19,7 @@ import {
   compactionWithinRetention,
   DELETED,
   deleteChangelogs,
+  emptiedBatch,
   KEPT,
   killedInstance,
   longAbsence,
@@ -76,6 +77,11 @@ export const OLD_WARMUP: Case = {
     groupConfig: { 'streams.acceptable.recovery.lag': 0 },
   }),
   scenario: oldReplica,
+};
+
+export const EMPTIED_BATCH: Case = {
+  ...vary(OLD_VOLUME, 'batch', 'and no other record', { partitions: 1, keepsTicks: true }),
+  scenario: emptiedBatch,
 };
 
 export const KILLED: Case = {

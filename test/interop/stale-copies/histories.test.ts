@@ -46,7 +46,7 @@ describe('the local copies of real applications', () => {
     ...tests([cases.KILLED_EXACTLY_ONCE]),
     ...tests([cases.OLD_GLOBAL_TABLE, cases.OLD_EVERY_KIND], EXACTLY_ONCE),
     ...underBoth([cases.OLD_TABLE, cases.OLD_THREADS, cases.ONE_OF_TWO]),
-    ...underBoth([cases.OLD_STANDBY, cases.OLD_WARMUP]),
+    ...underBoth([cases.OLD_STANDBY, cases.OLD_WARMUP, cases.EMPTIED_BATCH]),
   ];
   const recreated = [
     ...tests([cases.SHORTER_CHANGELOG], EXACTLY_ONCE),
@@ -66,6 +66,8 @@ describe('the local copies of real applications', () => {
     ...tests([cases.UNLOGGED_STORE, cases.RECREATED_GLOBAL_TABLE], { version }),
     ...tests([cases.KILLED, cases.OLD_GLOBAL_TABLE, cases.OLD_STANDBY], { version }),
     ...underBoth([cases.OLD_EVERY_KIND, cases.SHORTER_CHANGELOG, ...cases.HARMLESS], { version }),
+    ...underBoth([cases.EMPTIED_BATCH], { version }),
+    ...tests([cases.ABORTED_DURING_STOP], { version }),
   ]);
   const transactional = [
     ...tests([cases.OLD_EVERY_KIND, cases.KILLED, cases.OLD_STANDBY], TRANSACTIONAL),

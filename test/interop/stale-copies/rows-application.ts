@@ -32,6 +32,8 @@ export type Variant = {
   /** Further settings of the topic of a table. */
   readonly tableConfig?: Settings;
   readonly groupConfig?: Settings;
+  /** Whether each tick has keys of its own, so that compaction removes none. */
+  readonly keepsTicks?: boolean;
 };
 
 type Status = {
@@ -85,6 +87,7 @@ export class RowsApplication {
       config: {},
       tableConfig: {},
       groupConfig: {},
+      keepsTicks: false,
       ...variant,
     };
   }
@@ -218,14 +221,16 @@ export class RowsApplication {
 
   /** Overwrites one row in each partition with a new value, and returns those rows. */
   async tick(): Promise<Rows> {
-    const rows = rowsOf('tick', this.variant.partitions, `${++this.#ticks}`);
+    const value = `${++this.#ticks}`;
+    const { keepsTicks, partitions } = this.variant;
+    const rows = rowsOf(keepsTicks ? `tick${value}-` : 'tick', partitions, value);
     await this.write(rows);
     return rows;
   }
 
-  /** Expects no row from now on, because the changelogs have been deleted. */
-  forgetRows(): void {
-    for (const key of this.#expected.keys()) this.#expected.set(key, null);
+  /** Stops expecting these rows, by default all, because they were deleted in the changelogs. */
+  forgetRows(keys: Iterable<string> = this.#expected.keys()): void {
+    for (const key of keys) this.#expected.set(key, null);
   }
 
   /** Writes a tick, and returns all rows of an instance once each of its stores has that tick. */

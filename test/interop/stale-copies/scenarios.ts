@@ -62,9 +62,13 @@ async function runOn(
   await app.close(instance);
 }
 
-/** Keeps writing until no changelog with the short retention has a trace of the deleted rows. */
 async function deleteAndExpire(app: RowsApplication): Promise<void> {
   await app.write(TOMBSTONES);
+  await expireTombstones(app);
+}
+
+/** Keeps writing until no changelog with the short retention has a trace of the deleted rows. */
+async function expireTombstones(app: RowsApplication): Promise<void> {
   const stores = app.variant.stores.filter((store) => !['patient', 'unlogged'].includes(store));
   await tickUntil(app, 'the tombstones to expire', async () => {
     for (const store of stores)
@@ -117,6 +121,24 @@ export const oldVolume: Scenario = async (app) => {
   await app.create(EXPIRING);
   await makeCopy(app);
   await outdateCopy(app);
+  return returnToCopy(app);
+};
+
+/**
+ * The tombstones are the last batch of their producer, so the log cleaner keeps that batch without
+ * its records. With `keepsTicks` and one partition, it removes no other record that the copy lacks.
+ */
+export const emptiedBatch: Scenario = async (app) => {
+  await app.create(EXPIRING);
+  await makeCopy(app);
+  const keys = Object.keys(DELETED);
+  await app.site.admin.call('produce', {
+    topic: app.changelogOf(app.variant.stores[0] as Store),
+    ...{ keyPrefix: 'deleted', keys: keys.length, count: keys.length, tombstones: true, now: true },
+    ...(app.variant.guarantee === 'exactly_once_v2' && { transaction: app.id }),
+  });
+  app.forgetRows(keys);
+  await runOn(app, 'b', () => expireTombstones(app));
   return returnToCopy(app);
 };
 
