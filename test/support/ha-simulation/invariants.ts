@@ -1,4 +1,5 @@
 import type { Group } from '../../../machines/model/group.ts';
+import { STATIC_LEAVE_EPOCH } from '../../../machines/model/ids.ts';
 import type { GroupRecord } from '../../../machines/state/records.ts';
 import { type ExceptionId, type Excuses, excuse } from '../exceptions.ts';
 import type { SimulatedTime } from './simulated-time.ts';
@@ -37,6 +38,7 @@ export class Invariants {
   readonly #trace: Trace;
   readonly #acknowledged = new Map<string, Acknowledgement>();
   readonly #deletedAtMs = new Map<string, number>();
+  readonly #releasedMembers = new Set<string>();
   readonly #removedMembers = new Set<string>();
   /** The members that were removed before a group was deleted, after which its epochs start again. */
   readonly #formerMembers = new Set<string>();
@@ -66,6 +68,8 @@ export class Invariants {
   writing(record: GroupRecord): void {
     if (record.type === 'currentAssignment' && record.value === null)
       this.#removedMembers.add(record.memberId);
+    if (record.type === 'currentAssignment' && record.value?.memberEpoch === STATIC_LEAVE_EPOCH)
+      this.#releasedMembers.add(record.memberId);
     if (record.type === 'groupMetadata' && record.value === null) {
       this.#deletedAtMs.set(record.groupId, this.#time.nowMs);
       for (const [memberId, { groupId }] of this.#acknowledged) {
@@ -81,9 +85,11 @@ export class Invariants {
       if (told.groupId !== groupId || told.atMs >= startedAtMs) continue;
       if (this.#formerMembers.has(memberId)) continue;
       const member = group?.members.get(memberId);
+      // A successor that inherits a member's tasks starts no epoch.
+      const removalEpoch = told.memberEpoch + (this.#releasedMembers.has(memberId) ? 0 : 1);
       // A delayed join can bring a removed member back, without an epoch at first.
       const wasRemoved =
-        this.#removedMembers.has(memberId) && (group?.groupEpoch ?? 0) > told.memberEpoch;
+        this.#removedMembers.has(memberId) && (group?.groupEpoch ?? 0) >= removalEpoch;
       const storedEpoch = member?.memberEpoch ?? 0;
       const isIncluded = storedEpoch === 0 ? wasRemoved : storedEpoch >= told.memberEpoch;
       if (!isIncluded)

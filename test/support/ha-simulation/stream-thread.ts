@@ -28,6 +28,8 @@ export type ThreadOptions = {
   readonly isStatic: boolean;
   /** Only a streams member can run in direct mode. */
   readonly isDirect?: boolean;
+  /** Whether a streams member reports a store without a changelog. */
+  readonly hasUnloggedStore?: boolean;
 };
 
 /** Both kinds of client retry after these errors. */

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { DirectFields } from '../../../machines/model/member.ts';
+import type { KeyValue } from '../../../machines/model/topology.ts';
 import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { ExceptionId } from '../exceptions.ts';
+import { UNLOGGED_REPORT } from '../machines/store-reports.ts';
 import { streamsJoin } from '../migration/scripted-members.ts';
 import { Borrower } from './borrower.ts';
 import {
@@ -48,6 +50,7 @@ export class StreamsMember extends StreamThread {
   removal: { readonly atMs: number; readonly isEarly: boolean } | undefined;
   /** Overrides the library's tagged fields, as a wrong address does. */
   directFields: Partial<DirectFields> = {};
+  readonly #clientTags: readonly KeyValue[];
   #joinedAtMs = 0;
   #target = NO_TASKS;
   #applied = NO_TASKS;
@@ -65,6 +68,7 @@ export class StreamsMember extends StreamThread {
   constructor(world: World, options: ThreadOptions) {
     super(world, options);
     this.memberId = world.nextId('streams-member');
+    this.#clientTags = options.hasUnloggedStore ? UNLOGGED_REPORT : [];
     world.membership.add(this);
     if (options.isDirect) this.borrower = new Borrower(world, this, () => this.#sendNextAtOnce());
   }
@@ -128,7 +132,7 @@ export class StreamsMember extends StreamThread {
     if (memberEpoch === 0) {
       const subtopologies = [{ subtopologyId: '0', ...this.#topics() }];
       const join = { rebalanceTimeoutMs: REBALANCE_TIMEOUT_MS, topology: { subtopologies } };
-      return { ...streamsJoin({ processId }), ...join, ...report };
+      return { ...streamsJoin({ processId }), ...join, ...report, clientTags: this.#clientTags };
     }
     return { memberEpoch, ...(this.#lastSent === undefined && report), ...this.#changedLists() };
   }
