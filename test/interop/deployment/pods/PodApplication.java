@@ -30,6 +30,8 @@ public class PodApplication {
     static final int FILLING_RECORDS = 50;
     static final int KEYS_PER_RECORD = 2_000;
     static final int RESTORED_PER_MS = 3;
+    /** Whether a second store, which has no changelog, counts the records too. */
+    static final boolean HAS_UNLOGGED_STORE = System.getenv("UNLOGGED_STORE") != null;
 
     public static void main(String[] args) throws Exception {
         Properties properties = new Properties();
@@ -66,11 +68,14 @@ public class PodApplication {
     static Topology topology(String id) {
         ProcessorSupplier<String, String, String, String> counter = Counter::new;
         var text = Serdes.String();
-        return new Topology()
+        Topology topology = new Topology()
             .addSource("source", text.deserializer(), text.deserializer(), id + "-in")
             .addProcessor("count", counter, "source")
             .addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore("counts"), text, Serdes.Long()), "count")
             .addSink("sink", id + "-out", text.serializer(), text.serializer(), "count");
+        if (HAS_UNLOGGED_STORE)
+            topology.addStateStore(Stores.keyValueStoreBuilder(Stores.persistentKeyValueStore("unlogged"), text, Serdes.Long()).withLoggingDisabled(), "count");
+        return topology;
     }
 
     static class Counter extends ContextualProcessor<String, String, String, String> {
@@ -85,12 +90,18 @@ public class PodApplication {
 
         public void process(Record<String, String> record) {
             KeyValueStore<String, Long> store = context().getStateStore("counts");
-            long count = Objects.requireNonNullElse(store.get(record.key()), 0L) + 1;
-            store.put(record.key(), count);
+            long count = increment(store, record.key());
+            long unloggedCount = HAS_UNLOGGED_STORE ? increment(context().getStateStore("unlogged"), record.key()) : 0;
             long offset = context().recordMetadata().orElseThrow().offset();
             if (HAS_LARGE_STATE && offset < FILLING_RECORDS)
                 for (int key = 0; key < KEYS_PER_RECORD; key++) store.put(offset + "-" + key, 0L);
-            context().forward(record.withValue("\"offset\":" + offset + ",\"count\":" + count));
+            context().forward(record.withValue("\"offset\":" + offset + ",\"count\":" + count + ",\"unloggedCount\":" + unloggedCount));
+        }
+
+        static long increment(KeyValueStore<String, Long> store, String key) {
+            long count = Objects.requireNonNullElse(store.get(key), 0L) + 1;
+            store.put(key, count);
+            return count;
         }
     }
 

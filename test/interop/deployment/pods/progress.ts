@@ -16,6 +16,8 @@ export type PodEvent = { readonly pod: string; readonly atMs: number } & (
       readonly key: string;
       readonly offset: number;
       readonly count: number;
+      /** The count in the store without a changelog, or 0 without that store. */
+      readonly unloggedCount: number;
       readonly inputAtMs: number;
       readonly waitMs: number;
     }

@@ -24,6 +24,8 @@ const TASKS = 6;
 const STOP_MS_MAX = 20_000;
 /** PodApplication.java needs this long to restore one task from offset 0. */
 const RESTORATION_MS = 33_000;
+/** The library logs one of these about a copy that may be stale. */
+const STALE_COPY = /is discarded and restored|is set aside in|may be stale/;
 
 extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large state', function () {
   this.timeout(900_000);
@@ -45,6 +47,10 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     const isFilled = () => progress.events('output').some(({ offset }) => offset > FILLED_OFFSET);
     await waitFor('the state', isFilled, progress.waiting(APP));
     await balanced(3);
+  });
+
+  afterEach('no copy counts as stale', () => {
+    expect(cluster.logs.read().filter(({ text }) => STALE_COPY.test(text))).to.deep.equal([]);
   });
 
   after(() => cluster?.stop());
@@ -163,6 +169,30 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
   it('restores no task from offset 0 after a stop while each volume has only its own share', async () => {
     const restorations = await stopAndStart();
     expect(restorations.filter(({ offset }) => offset === 0)).to.deep.equal([]);
+  });
+
+  /** @param variable An argument of `kubectl set env`. */
+  async function restartAllWith(variable: string): Promise<void> {
+    await scale(0);
+    await cluster.shell(`kubectl set env ${SET} ${variable}`);
+    await scale(3);
+    await balanced(3);
+  }
+
+  it('keeps a store without a changelog through the restart of a pod', async () => {
+    await restartAllWith('UNLOGGED_STORE=true');
+    const startMs = Date.now();
+    await progress.catchUp(APP, startMs);
+    await cluster.shell(`kubectl delete pod ${APP}-1`);
+    await balanced(3);
+    console.log(`      longest wait: ${await progress.catchUp(APP, startMs)} ms`);
+    expect(activeTasksAtStops(startMs)).to.deep.equal([TASKS / 3]);
+    // The logged count is exact, so the other has lost nothing if it stays behind by the same number.
+    const differences = progress
+      .events('output', startMs)
+      .map(({ key, count, unloggedCount }) => `${key}: ${count - unloggedCount}`);
+    expect([...new Set(differences)]).to.have.length(TASKS);
+    await restartAllWith('UNLOGGED_STORE-');
   });
 
   it('stops a faulty version at once, and rolls back with exact output', async () => {
