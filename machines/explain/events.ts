@@ -19,9 +19,10 @@ export type MemberIdentity = MemberRef & {
 };
 
 /**
- * Why a member was removed. `replaced` means that a static member restarted under a new id, and
- * `restarted` that a dynamic one did. `disconnected` means that its process closed its connections,
- * and `silent` that it exceeded the takeover timeout.
+ * Why a member was removed. `replaced` means that it restarted under a new id and kept its tasks,
+ * as a static member does, and `restarted` that a dynamic member restarted and lost them.
+ * `disconnected` means that its process closed its connections, and `silent` that it exceeded the
+ * takeover timeout.
  */
 export type RemovalReason =
   | 'left'
