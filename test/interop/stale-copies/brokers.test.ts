@@ -103,6 +103,10 @@ extendedSuite('an application that may not describe the configs of its topics', 
       ['ALL', 'TOPIC', 'denied-*'],
       ['DESCRIBE_CONFIGS', 'TOPIC', 'denied-*', 'DENY'],
     ]).finally(() => broker.destroy());
+    const { admin } = site();
+    await admin.call('createTopics', { topics: { 'denied-topic': 1 } });
+    const description = await admin.call('topics', { prefix: 'denied-' }).catch(String);
+    expect(description).to.contain('TopicAuthorizationException');
   });
 
   const cases: readonly Case[] = [OLD_VOLUME, FULL_STOP, COMPACTED, SHORTER_CHANGELOG];

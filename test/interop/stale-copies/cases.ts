@@ -110,6 +110,12 @@ export const SHORTER_CHANGELOG: Case = {
   scenario: recreatedChangelog('accept-loss', 20),
   expectation: isSetAside,
 };
+export const SHORTER_EVERY_KIND = vary(
+  SHORTER_CHANGELOG,
+  'kinds',
+  'of every kind of store',
+  EVERY_KIND,
+);
 export const EMPTY_CHANGELOG: Case = {
   name: 'empty',
   title: 'sets a copy aside after an accepted loss, when the new changelog is empty',

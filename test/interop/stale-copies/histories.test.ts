@@ -51,7 +51,7 @@ describe('the local copies of real applications', () => {
   const recreated = [
     ...tests([cases.SHORTER_CHANGELOG], EXACTLY_ONCE),
     ...underBoth([cases.LONGER_CHANGELOG, cases.EMPTY_CHANGELOG, cases.RECREATED_TWICE]),
-    ...underBoth([cases.RECREATED_GLOBAL_TABLE]),
+    ...underBoth([cases.RECREATED_GLOBAL_TABLE, cases.SHORTER_EVERY_KIND]),
   ];
   const harmless = [
     ...underBoth([cases.ABSENCE, cases.COMPACTED, ...cases.HARMLESS_FOR_OTHER_STORES]),
@@ -80,7 +80,9 @@ describe('the local copies of real applications', () => {
   );
 
   extendedSuite('in all other cases', () => {
-    const variants = [...olderReleases, ...transactional, ...withoutLibrary];
+    const variants = [...olderReleases, ...transactional];
     concurrently(pooled([...irreplaceable, ...stale, ...recreated, ...harmless, ...variants]));
   });
+  // These come last, because a streams group on the brokers blocks `groups delete-internal-topics`.
+  extendedSuite('on the other coordinators', () => concurrently(withoutLibrary));
 });

@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { directProperties } from '../../support/direct/java-library.ts';
@@ -118,7 +118,7 @@ export class RowsApplication {
 
   /** Returns the application's folder in the `state.dir` of a disk. */
   folderOn(disk: string): string {
-    return join(this.site.folder, disk, this.id);
+    return join(this.site.folder, `${this.id}-${disk}`, this.id);
   }
 
   /** Creates the topics. The settings apply to the changelogs, including the topic of a table. */
@@ -153,7 +153,7 @@ export class RowsApplication {
     const settings = {
       'application.id': this.id,
       'client.id': name,
-      'state.dir': join(this.site.folder, disk),
+      'state.dir': dirname(this.folderOn(disk)),
       'processing.guarantee': guarantee,
       'commit.interval.ms': 1_000,
       'statestore.cache.max.bytes': 0,
