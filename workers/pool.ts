@@ -33,13 +33,7 @@ import type { Placement } from './validation/placement.ts';
  * - `closed`: the pool was closed.
  */
 export type AssignorErrorName =
-  | 'noProcess'
-  | 'broken'
-  | 'deadline'
-  | 'crashed'
-  | 'failed'
-  | 'full'
-  | 'closed';
+  'noProcess' | 'broken' | 'deadline' | 'crashed' | 'failed' | 'full' | 'closed';
 
 /** A failed run of {@link AssignorPool}. The group keeps its current target assignment. */
 export class AssignorError extends Error {

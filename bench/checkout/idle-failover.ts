@@ -64,7 +64,7 @@ async function sendHeartbeats(
     if (activeTasks && standbyTasks && warmupTasks)
       member.tasks = { activeTasks, standbyTasks, warmupTasks };
   }
-  for (const startMs = performance.now(); !isDone(performance.now() - startMs); )
+  for (const startMs = performance.now(); !isDone(performance.now() - startMs);)
     await Promise.all([sleep(INTERVAL_MS), ...members.map(send)]);
   for (const connection of connections) connection.close();
   return heard.size;

@@ -1,4 +1,4 @@
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 
 type Period = { readonly startMs: number; endMs: number };
 
@@ -14,7 +14,7 @@ export class FullCollections {
   constructor() {
     new PerformanceObserver((list) => {
       for (const entry of list.getEntries()) {
-        const { kind } = Reflect.get(entry, 'detail') as NodeGCPerformanceDetail;
+        const { kind } = Reflect.get(entry, 'detail') as { kind: number };
         const isEnd = kind === constants.NODE_PERFORMANCE_GC_MAJOR;
         if (!isEnd && kind !== constants.NODE_PERFORMANCE_GC_INCREMENTAL) continue;
         let period = this.#periods.at(-1);

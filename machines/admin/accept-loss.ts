@@ -41,8 +41,7 @@ export type LossRefusal = {
 };
 
 export type LossOutcome =
-  | { readonly kind: 'accepted'; readonly losses: readonly AcceptedLoss[] }
-  | LossRefusal;
+  { readonly kind: 'accepted'; readonly losses: readonly AcceptedLoss[] } | LossRefusal;
 
 type Role = 'input' | 'changelog' | 'repartition';
 

@@ -11,8 +11,7 @@ export type RebalanceRefusal = {
 };
 
 export type RebalanceOutcome =
-  | { readonly kind: 'started'; readonly groupEpoch: number }
-  | RebalanceRefusal;
+  { readonly kind: 'started'; readonly groupEpoch: number } | RebalanceRefusal;
 
 /** Bumps the group epoch on an operator's request, so that the assignor runs again. */
 export function decideRebalance(

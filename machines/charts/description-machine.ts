@@ -23,12 +23,7 @@ export type DescriptionEvent = {
 
 /** Executed by `sendDescriptionEvent`. The `mark` actions write the group's description epochs. */
 export type DescriptionAction =
-  | 'markUncertain'
-  | 'markStored'
-  | 'markRefused'
-  | 'markNone'
-  | 'extendBackoff'
-  | 'clearBackoff';
+  'markUncertain' | 'markStored' | 'markRefused' | 'markNone' | 'extendBackoff' | 'clearBackoff';
 
 const SOLICIT = { actions: 'extendBackoff' } as const;
 const OPERATION_BEGUN = {

@@ -82,12 +82,7 @@ export type TaskIdsByRole = { readonly [R in Role]?: readonly string[] };
 
 /** Why a pause can be longer than its figure. docs/reference/history.md#paused-task-seconds explains each. */
 export type PauseGap =
-  | 'unreported'
-  | 'rareReports'
-  | 'classic'
-  | 'unobserved'
-  | 'stopped'
-  | 'handover';
+  'unreported' | 'rareReports' | 'classic' | 'unobserved' | 'stopped' | 'handover';
 
 /** How long running tasks stood still. It is a lower bound if it has gaps or open tasks. */
 export type Pause = {

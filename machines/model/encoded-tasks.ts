@@ -281,7 +281,7 @@ export function listTasks(
 ): TaskList {
   if (from === to) return NO_TASKS;
   const list: TaskIds[] = [];
-  for (let i = from; i < to; ) {
+  for (let i = from; i < to;) {
     const subtopology = subtopologyOf[tasks[i] as number] as number;
     const first = base[subtopology] as number;
     const end = base[subtopology + 1] as number;

@@ -32,10 +32,7 @@ export type GrantObstacle = Extract<TaskHoldReason, 'brokersUnreachable' | 'plac
 
 /** The holds of a member, whose assignment reaches it as a whole. */
 export type MemberHoldReason =
-  | 'epochUnconfirmed'
-  | 'roleChangePending'
-  | 'standbysLater'
-  | 'promotionPending';
+  'epochUnconfirmed' | 'roleChangePending' | 'standbysLater' | 'promotionPending';
 
 /** The holds that keep a task staged. */
 type StagedHoldReason = 'transactionOpen' | 'epochPending';

@@ -5,10 +5,7 @@ import { type AdminDependencies, shardFor } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
 
 export type Scope<Query = unknown> =
-  | { readonly kind: 'thisInstance' }
-  | GroupOwnerScope
-  | AllShardsScope<Query>
-  | AllInstancesScope;
+  { readonly kind: 'thisInstance' } | GroupOwnerScope | AllShardsScope<Query> | AllInstancesScope;
 
 /** The owner of the request's `groupId` serves it. A request that names no group stays here. */
 type GroupOwnerScope = {

@@ -199,7 +199,7 @@ export abstract class Transport {
   protected async negotiate(timeoutMs: number): Promise<ResponseOf<'ApiVersions'>> {
     const { software } = this.#options;
     const body = { clientSoftwareName: software.name, clientSoftwareVersion: software.version };
-    for (let version = API_VERSIONS_MAX; ; ) {
+    for (let version = API_VERSIONS_MAX; ;) {
       const frame = await this.send('ApiVersions', version, body, timeoutMs);
       const response = decodeResponseFrame('ApiVersions', version, frame);
       const { errorCode: error, apiKeys } = response;

@@ -130,7 +130,7 @@ export class UpstreamTopics implements TopicsPort {
     const { clock } = this.deps;
     const startMs = clock.monotonicMs();
     this.trackRequested(names);
-    for (let pending = names; pending.length > 0; ) {
+    for (let pending = names; pending.length > 0;) {
       const remainingMs = startMs + FETCH_WAIT_MS - clock.monotonicMs();
       if (remainingMs <= 0) return false;
       if (!(await withTimeout(clock, remainingMs, this.fetchInNextBatch(pending)))) return false;

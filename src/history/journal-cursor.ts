@@ -37,7 +37,7 @@ export async function readAfterCursor(
     journal.read(groupId, { after: sequence - 1, limit: count });
   const [first, ...following] = await readFrom(cursor.sequence, limit + 1);
   if (isAtCursor(first, cursor)) return following;
-  for (let sequence = 0; ; ) {
+  for (let sequence = 0; ;) {
     const entries = await readFrom(sequence, SCAN_ENTRIES);
     const next = entries.find(({ atMs }) => atMs > cursor.atMs);
     if (next !== undefined) return readFrom(next.sequence, limit);

@@ -60,7 +60,9 @@ function withoutInput(points: readonly Point[]): readonly Point[] {
 
 /** Adds up the points of the samples in which every task has a comparable backlog. */
 function sumOf([first = [], ...others]: readonly (readonly Point[])[]): readonly Point[] {
-  return first.flatMap(({ atMs, input, backlog, hasCommitted }) => {
+  return first.flatMap((start) => {
+    const { atMs } = start;
+    let { input, backlog, hasCommitted } = start;
     for (const points of others) {
       const point = points.find((each) => each.atMs === atMs);
       if (point === undefined) return [];

@@ -1,4 +1,4 @@
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const GROWTH_PERCENT = 25;
@@ -18,7 +18,7 @@ export function limitHeapGrowth(): void {
       .getEntries()
       .some(
         (entry) =>
-          (Reflect.get(entry, 'detail') as NodeGCPerformanceDetail).kind ===
+          (Reflect.get(entry, 'detail') as { kind: number }).kind ===
           constants.NODE_PERFORMANCE_GC_MAJOR,
       );
     if (!hasFullCollection) return;

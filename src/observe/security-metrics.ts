@@ -11,12 +11,7 @@ type Reloading = { readonly isStale: boolean };
 type Certificate = Reloading & { readonly current: { readonly expiresAtMs: number } };
 
 export type WatchedFile =
-  | 'users'
-  | 'acls'
-  | 'admin_token'
-  | 'peer_secret'
-  | 'upstream_credentials'
-  | 'client_keys';
+  'users' | 'acls' | 'admin_token' | 'peer_secret' | 'upstream_credentials' | 'client_keys';
 
 export type SecurityMetrics = SecurityRecorder & {
   watchCertificate(port: PortKind, certificate: Certificate): void;

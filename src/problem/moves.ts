@@ -41,11 +41,7 @@ export type Move = {
  * - `tooFewProcesses`: the task needs more standbys, but every process already has a replica.
  */
 export type DropReason =
-  | 'heldTwice'
-  | 'runsThere'
-  | 'stateless'
-  | 'enoughCopies'
-  | 'tooFewProcesses';
+  'heldTwice' | 'runsThere' | 'stateless' | 'enoughCopies' | 'tooFewProcesses';
 
 /**
  * Lists the differences between the members' current tasks and an assignment, sorted by task with

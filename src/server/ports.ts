@@ -65,15 +65,7 @@ export type ConfigSource =
   | 'GROUP_CONFIG';
 
 export type ConfigType =
-  | 'boolean'
-  | 'string'
-  | 'int'
-  | 'short'
-  | 'long'
-  | 'double'
-  | 'list'
-  | 'class'
-  | 'password';
+  'boolean' | 'string' | 'int' | 'short' | 'long' | 'double' | 'list' | 'class' | 'password';
 
 export type ConfigSynonym = {
   readonly name: string;

@@ -12,13 +12,7 @@ import { errorCode, errorName } from '../wire/errors.ts';
  * - `rejected`: the broker returned an error, or its response could not be used.
  */
 export type UpstreamFault =
-  | 'unreachable'
-  | 'lost'
-  | 'timeout'
-  | 'unsupported'
-  | 'full'
-  | 'forbidden'
-  | 'rejected';
+  'unreachable' | 'lost' | 'timeout' | 'unsupported' | 'full' | 'forbidden' | 'rejected';
 
 /** A failed upstream operation. After `lost` or `timeout`, the request may have been executed. */
 export class UpstreamError extends Error {

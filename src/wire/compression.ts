@@ -94,7 +94,7 @@ function isXerialHeader(bytes: Buffer): boolean {
 /** Streams can be concatenated, so a header may precede any block. */
 function xerialBlocks(bytes: Buffer): Buffer[] {
   const blocks: Buffer[] = [];
-  for (const reader = new Reader(bytes); reader.remaining > 0; ) {
+  for (const reader = new Reader(bytes); reader.remaining > 0;) {
     if (isXerialHeader(bytes.subarray(reader.offset))) reader.view(XERIAL_HEADER_BYTES);
     else blocks.push(reader.view(reader.i32()));
   }
@@ -130,7 +130,7 @@ function decompressLz4(bytes: Buffer): Buffer {
 
 function decompressZstd(bytes: Buffer): Buffer {
   const frames: ZstdFrame[] = [];
-  for (const reader = new Reader(bytes); reader.remaining > 0; ) {
+  for (const reader = new Reader(bytes); reader.remaining > 0;) {
     const magic = readLittleEndian(reader, 4);
     if (magic === ZSTD_MAGIC) frames.push(readZstdFrame(reader));
     else if (magic >>> 4 === ZSTD_SKIPPABLE_MAGIC >>> 4) reader.view(readLittleEndian(reader, 4));

@@ -83,7 +83,7 @@ export function decodeRecordBatches(bytes: Buffer): RecordBatch[] {
  * @throws WireError if a batch is too short for its header.
  */
 export function* splitBatches(bytes: Buffer): Generator<Buffer> {
-  for (let start = 0; start + PREFIX_BYTES + FIXED_BYTES <= bytes.length; ) {
+  for (let start = 0; start + PREFIX_BYTES + FIXED_BYTES <= bytes.length;) {
     const length = bytes.readInt32BE(start + LENGTH_OFFSET);
     if (length < FIXED_BYTES) throw new WireError(tooShort(length), start);
     const end = start + PREFIX_BYTES + length;

@@ -3,17 +3,7 @@
 import { ZERO_UUID } from './reader.ts';
 
 export type Primitive =
-  | 'bool'
-  | 'i8'
-  | 'i16'
-  | 'u16'
-  | 'i32'
-  | 'i64'
-  | 'f64'
-  | 'uuid'
-  | 'str'
-  | 'bytes'
-  | 'records';
+  'bool' | 'i8' | 'i16' | 'u16' | 'i32' | 'i64' | 'f64' | 'uuid' | 'str' | 'bytes' | 'records';
 
 export type FieldType =
   | { readonly kind: Primitive }

@@ -240,15 +240,18 @@ describe('LoadBalancer', () => {
       threads: fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 4 }),
       zones: fc.array(fc.constantFrom('a', 'b'), { minLength: 4, maxLength: 4 }),
       rates: fc.array(fc.constantFrom(20, 20, 50, 200), { minLength: 8, maxLength: 12 }),
-      noise: fc.infiniteStream(fc.noBias(fc.integer({ min: 70, max: 130 }))),
+      noise: fc.iterator(fc.noBias(fc.integer({ min: 70, max: 130 })), {
+        minLength: Number.POSITIVE_INFINITY,
+      }),
       numStandbyReplicas: fc.integer({ min: 0, max: 2 }),
       assignorName: fc.constantFrom('sticky', 'highly_available'),
     });
-    const property = fc.asyncProperty(scenario, async ({ threads, zones, rates, ...rest }) => {
+    const property = fc.property(scenario, async ({ threads, zones, rates, ...rest }) => {
       const { noise, ...settings } = rest;
       const options = { ...settings, assignorSelected: true };
       const group = new Skewed({ tasks: rates.length, threads, zones, settings: options });
-      group.rateOf = (task) => ((rates[Number(task.slice(2))] ?? 0) * noise.next().value) / 100;
+      group.rateOf = (task) =>
+        ((rates[Number(task.slice(2))] ?? 0) * Number(noise.next().value)) / 100;
       const countZones = (processIds: readonly string[] = []) =>
         new Set(processIds.map((id) => zones[Number(id.slice(1))])).size;
       const seen = new Set([JSON.stringify(group.placement)]);

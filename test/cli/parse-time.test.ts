@@ -27,14 +27,14 @@ describe('parsePastTime()', () => {
       expect(parsePastTime(text, NOW_MS), text).to.equal(undefined);
   });
 
-  it('reads the times that the journal prints, and never throws', () => {
+  it('reads the times that the journal prints, and never throws', async () => {
     const readsBack = fc.property(fc.integer({ min: 0, max: NOW_MS }), (atMs) => {
       expect(parsePastTime(formatTime(atMs), NOW_MS)).to.equal(atMs);
     });
     const isTimeOrUndefined = fc.property(fc.stringMatching(/^[\dPTZdhms:. +-]{0,24}$/), (text) =>
       Number.isFinite(parsePastTime(text, NOW_MS) ?? 0),
     );
-    fc.assert(readsBack, { seed: 1 });
-    fc.assert(isTimeOrUndefined, { seed: 1 });
+    await fc.assert(readsBack, { seed: 1 });
+    await fc.assert(isTimeOrUndefined, { seed: 1 });
   });
 });

@@ -37,7 +37,7 @@ describe('ClientConnection', () => {
       sockets.push(socket);
       const splitter = new FrameSplitter();
       socket.on('error', () => undefined);
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         for (const frame of splitter.push(chunk)) {
           const received = { ...decodeRequestHeader(frame), socket };
           (received.apiKey === apis.ApiVersions.key ? handshake : respond)(received);

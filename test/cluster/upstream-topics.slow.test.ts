@@ -239,7 +239,7 @@ describe('UpstreamTopics', () => {
       },
     );
     await fc.assert(
-      fc.asyncProperty(steps, async (history) => {
+      fc.property(steps, async (history) => {
         const { topics, cluster, clock } = setUp({ pollMs: 100 });
         await topics.ensureKnown(['a', 'b']);
         for (const { name, count } of history) {

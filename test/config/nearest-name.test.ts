@@ -24,8 +24,8 @@ describe('nearestName()', () => {
 describe('editDistance()', () => {
   const word = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 6 });
 
-  it('is symmetric, and zero only for equal strings', () => {
-    fc.assert(
+  it('is symmetric, and zero only for equal strings', async () => {
+    await fc.assert(
       fc.property(word, word, (a, b) => {
         expect(editDistance(a, b) === 0).to.equal(a === b);
         expect(editDistance(a, b)).to.equal(editDistance(b, a));
@@ -33,8 +33,8 @@ describe('editDistance()', () => {
     );
   });
 
-  it('changes by at most one when a character is appended', () => {
-    fc.assert(
+  it('changes by at most one when a character is appended', async () => {
+    await fc.assert(
       fc.property(word, word, (a, b) => {
         const step = editDistance(a, `${b}a`) - editDistance(a, b);
         expect(Math.abs(step)).to.be.at.most(1);

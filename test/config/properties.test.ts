@@ -74,9 +74,9 @@ describe('parseProperties()', () => {
     expect(parseProperties('\r \na=1').get('a')).to.include({ line: 3 });
   });
 
-  it('round-trips arbitrary escaped keys and values', () => {
+  it('round-trips arbitrary escaped keys and values', async () => {
     const text = fc.string({ unit: 'binary', maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(text, text, { maxKeys: 6, noNullPrototype: true }), (entries) => {
         const file = Object.entries(entries).map(([key, value]) => formatEntry(key, value));
         expect(entriesOf(file.join('\n')).sort()).to.deep.equal(Object.entries(entries).sort());
@@ -84,10 +84,10 @@ describe('parseProperties()', () => {
     );
   });
 
-  it('reads the same value and counts lines wherever an entry is continued', () => {
+  it('reads the same value and counts lines wherever an entry is continued', async () => {
     const part = fc.string({ unit: fc.constantFrom('a', '#', '!', '=', ':', '\\', 'u', 'é') });
     const newline = fc.constantFrom('\n', '\r', '\r\n');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(part, { minLength: 1 }), newline, (parts, end) => {
         const value = parts.map((text) => text.replaceAll('\\', '\\\\')).join(`\\${end} \t`);
         const entries = parseProperties(`a=${value}${end}b=1`);
@@ -100,9 +100,9 @@ describe('parseProperties()', () => {
     );
   });
 
-  it('throws only PropertiesError for arbitrary input', () => {
+  it('throws only PropertiesError for arbitrary input', async () => {
     const piece = fc.constantFrom('\\', 'u', '0', ' ', '=', ':', '\n', '\r', '#', 'a', '\t');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 20 }), (pieces) => {
         try {
           parseProperties(pieces.join(''));

@@ -355,12 +355,12 @@ describe('resolveConfig()', () => {
     ]);
   });
 
-  it('throws only ConfigError for arbitrary values', () => {
+  it('throws only ConfigError for arbitrary values', async () => {
     const text = fc.oneof(
       fc.string({ maxLength: 6 }),
       fc.constantFrom('0', '-1', '1', '45000', 'true', 'off', 'a:1', '99999999999999999999', ''),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(fc.constantFrom(...settingNames), text), (flags) => {
         try {
           resolveConfig({ flags });

@@ -29,8 +29,8 @@ function fakeResponse(step: Step, index: number): unknown {
 }
 
 describe('HistoryGenerator', () => {
-  it('generates the same history from the same seed and responses', () => {
-    fc.assert(
+  it('generates the same history from the same seed and responses', async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         expect(generate(seed, 30)).to.deep.equal(generate(seed, 30));
       }),

@@ -14,7 +14,7 @@ export async function shrinkHistory(
 ): Promise<readonly Step[]> {
   let shortest = steps;
   let tries = 0;
-  for (let size = Math.floor(shortest.length / 2); size >= 1; ) {
+  for (let size = Math.floor(shortest.length / 2); size >= 1;) {
     let dropped = false;
     for (let from = shortest.length - 1 - size; from > -size; from -= size) {
       if (tries++ >= triesMax) return shortest;

@@ -74,7 +74,7 @@ describe('deleted input', () => {
 
   it('is reported for a slow application, whenever it commits, and does not count as processed', async () => {
     const cases = [fc.constantFrom(1, 10, 30), fc.integer({ min: 70, max: 130 })] as const;
-    const property = fc.asyncProperty(...cases, async (commitEvery, seconds) => {
+    const property = fc.property(...cases, async (commitEvery, seconds) => {
       const simulation = new Simulation();
       const [partition, app] = [simulation.partition(), consumer(simulation, 2, 5, commitEvery)];
       partition.end = 5_000;

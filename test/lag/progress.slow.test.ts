@@ -42,7 +42,7 @@ describe('the progress of a task', () => {
     });
     const segments = fc.array(segment, { minLength: 3, maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(segments, settings, async (input, { intervalMs, mayRead, ...commits }) => {
+      fc.property(segments, settings, async (input, { intervalMs, mayRead, ...commits }) => {
         const simulation = Object.assign(new Simulation(), { intervalMs, mayRead });
         const partition = simulation.partition();
         let position = 0;
@@ -70,7 +70,7 @@ describe('the progress of a task', () => {
       failure: fc.constantFrom(undefined, undefined, undefined, { reason: 'down' }),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 30 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 5, maxLength: 30 }), async (steps) => {
         const simulation = new Simulation();
         for (const offsets of steps) {
           Object.assign(simulation.partition(), offsets);

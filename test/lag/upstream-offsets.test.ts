@@ -217,8 +217,8 @@ describe('firstRecord', () => {
     expect(firstRecord(fetched, 11)).to.deep.equal({ offset: 15, isRecord: false });
   });
 
-  it('never goes back, or fails other than with a WireError, on arbitrary bytes', () => {
-    fc.assert(
+  it('never goes back, or fails other than with a WireError, on arbitrary bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 61, maxLength: 200 }),
         fc.nat(120),

@@ -4,9 +4,9 @@ import { decodeText, decodeWholeText, hasInvalidBytes } from '../../src/lib/deco
 import { fc } from '../support/fast-check.ts';
 
 describe('decodeText()', () => {
-  it('reads any text in UTF-8, and in UTF-16 with a byte order mark', () => {
+  it('reads any text in UTF-8, and in UTF-16 with a byte order mark', async () => {
     const texts = fc.string({ unit: 'binary' }).filter((text) => !/[\0\ufeff\ufffd]/.test(text));
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (text) => {
         const marked = `\ufeff${text}`;
         for (const bytes of [
@@ -20,9 +20,9 @@ describe('decodeText()', () => {
     );
   });
 
-  it('marks exactly the lines that are not UTF-8', () => {
+  it('marks exactly the lines that are not UTF-8', async () => {
     const byte = fc.constantFrom(0x23, 0x61, 0xa0, 0xa4, 0xc3, 0xe4, 0xed, 0xf0);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(byte, { maxLength: 5 }), { minLength: 1 }), (lines) => {
         const text = decodeText(Buffer.from(lines.flatMap((line) => [...line, 0x0a])));
         expect(text.split('\n').slice(0, -1).map(hasInvalidBytes)).to.deep.equal(

@@ -23,9 +23,9 @@ describe('terminal escaping', () => {
     expect(text).to.match(/^.* a\\u000ab: .*\n {4}a\\u000ab joined\n$/);
   });
 
-  it('preserves the value of JSON', () => {
+  it('preserves the value of JSON', async () => {
     const unit = fc.constantFrom('\\', '"', '\n', '\u007f', '\u202e', '\ud800', '😀', 'u');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit }), (id) => {
         expect(JSON.parse(escapeText(JSON.stringify(id)))).to.equal(id);
       }),

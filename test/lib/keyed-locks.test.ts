@@ -7,7 +7,7 @@ describe('KeyedLocks', () => {
   it('runs work on the same key exclusively and in call order', async () => {
     const keys = fc.subarray(['a', 'b', 'c'], { minLength: 1 });
     await fc.assert(
-      fc.asyncProperty(fc.array(keys, { maxLength: 12 }), async (calls) => {
+      fc.property(fc.array(keys, { maxLength: 12 }), async (calls) => {
         const locks = new KeyedLocks();
         const running = new Set<string>();
         const order = new Map<string, number[]>();

@@ -375,8 +375,8 @@ function compacted(log: readonly GroupRecord[]): readonly GroupRecord[] {
 
 for (const profile of ['kip', 'kafka'] as const) {
   describe(`random histories, profile ${profile}`, () => {
-    it('preserve the ownership, epoch and replay invariants, and converge once faults stop', () => {
-      fc.assert(
+    it('preserve the ownership, epoch and replay invariants, and converge once faults stop', async () => {
+      await fc.assert(
         fc.property(start, ({ actions, ...options }) => {
           const history = new History(profile, options);
           for (const step of actions) {

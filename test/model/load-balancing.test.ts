@@ -43,7 +43,7 @@ async function simulate(seed: number): Promise<readonly string[]> {
   while (cluster.processes.length < cluster.scenario.processes) cluster.start();
   for (let i = 0; i < 3; i++) runSample();
   const placements = [JSON.stringify(group.placement)];
-  for (let busyAtMs = cluster.nowMs; cluster.nowMs - busyAtMs < QUIET_MS; ) {
+  for (let busyAtMs = cluster.nowMs; cluster.nowMs - busyAtMs < QUIET_MS;) {
     runSample();
     group.produce(rateOf);
     await group.observe();

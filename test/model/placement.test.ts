@@ -247,7 +247,7 @@ describe('placement model', () => {
         changelogs: tasks.map(() => ({ records: 1_000_000, recordsPerSecond: 20 })),
       });
       const run = (durationMs: number): void => {
-        for (const endMs = cluster.nowMs + durationMs; cluster.nowMs < endMs; ) cluster.tick();
+        for (const endMs = cluster.nowMs + durationMs; cluster.nowMs < endMs;) cluster.tick();
       };
       const isPaused = (task: number) =>
         cluster.ownerOf(task)?.tasks.get(task)?.runningSinceMs === undefined;

@@ -220,14 +220,14 @@ describe('parseProblemFile()', () => {
     );
   });
 
-  it('accepts randomly corrupted text or rejects it with a one-line message', () => {
+  it('accepts randomly corrupted text or rejects it with a one-line message', async () => {
     const json = JSON.stringify(FULL_PROBLEM, null, 1);
     const positions = fc.nat({ max: json.length });
     const edits = fc.array(fc.tuple(positions, fc.nat({ max: 5 }), fc.string({ maxLength: 4 })), {
       minLength: 1,
       maxLength: 3,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(edits, (list) => {
         const text = list.reduce(
           (before, [index, removed, added]) =>
@@ -239,13 +239,13 @@ describe('parseProblemFile()', () => {
     );
   });
 
-  it('accepts a random value in any field or rejects it with its location', () => {
+  it('accepts a random value in any field or rejects it with its location', async () => {
     const paths = pathsOf(FULL_PROBLEM, []);
     const values = fc.oneof(
       fc.jsonValue({ maxDepth: 2 }),
       fc.constantFrom(-1, 2 ** 53, 0.5, '0', '__proto__'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...paths), values, (path, value) => {
         const message = errorMessageOf(() => readProblemFile(withField(path, value)));
         expect(message).to.match(/^[^\n]+$/);

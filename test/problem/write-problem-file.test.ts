@@ -88,7 +88,7 @@ describe('stringifyProblem()', () => {
     expect(chunks[2]).to.match(/^,\{"id":"b",.*\}$/);
   });
 
-  it('round-trips to the same assignment for arbitrary reported offsets', () => {
+  it('round-trips to the same assignment for arbitrary reported offsets', async () => {
     const sum = fc.constantFrom(-(2n ** 63n), -1n, 0n, 1n, 9_999n, 2n ** 63n - 1n);
     const report = fc.record({
       subtopologyId: fc.constantFrom('0', '1', 'gone'),
@@ -100,7 +100,7 @@ describe('stringifyProblem()', () => {
       selector: ({ subtopologyId, partition }) => `${subtopologyId}_${partition}`,
     });
     const member = fc.record({ taskOffsets: reports, taskEndOffsets: reports });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(member, { minLength: 1, maxLength: 4 }), (reported) => {
         const input = {
           ...problem,

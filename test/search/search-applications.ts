@@ -113,7 +113,7 @@ export function* batchesOf(
   count: number,
   faults: readonly string[],
 ): Generator<[number, ...number[]]> {
-  for (let first = firstSeed, left = count; left > 0; ) {
+  for (let first = firstSeed, left = count; left > 0;) {
     // The later seeds need other brokers.
     if (firstSeed < FIRST_OVERLAPPING_SEED && first >= FIRST_OVERLAPPING_SEED) return;
     const size = Math.min(left, BATCH_SIZE - (first % BATCH_SIZE));

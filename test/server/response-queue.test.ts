@@ -15,8 +15,8 @@ const step = fc.oneof(
 );
 
 describe('ResponseQueue', () => {
-  it('releases each response once, in request order, for any completion order', () => {
-    fc.assert(
+  it('releases each response once, in request order, for any completion order', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new ResponseQueue();
         const pending: { slot: Slot; id: number }[] = [];

@@ -81,9 +81,9 @@ describe('bindToCluster()', () => {
 });
 
 describe('generateUuid()', () => {
-  it('returns 22 URL-safe characters and never starts with a dash', () => {
+  it('returns 22 URL-safe characters and never starts with a dash', async () => {
     const random = fc.uint8Array({ minLength: 16, maxLength: 16 });
-    fc.assert(
+    await fc.assert(
       fc.property(random, (bytes) => {
         const uuid = generateUuid(() => bytes);
         expect(uuid).to.match(/^[A-Za-z0-9_][A-Za-z0-9_-]{21}$/);

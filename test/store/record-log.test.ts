@@ -116,14 +116,14 @@ describe('LevelLog and MemoryLog', () => {
 
   it('load the same records after compaction', () =>
     fc.assert(
-      fc.asyncProperty(fc.array(anyBatch, { maxLength: 12 }), (batches) =>
+      fc.property(fc.array(anyBatch, { maxLength: 12 }), (batches) =>
         expectSameRecords(new LevelLog(new MemoryKeyValues(), immediateClock), batches),
       ),
     ));
 
   it('load the same records after the LevelDB folder is reopened', () =>
     fc.assert(
-      fc.asyncProperty(fc.array(anyBatch, { minLength: 4, maxLength: 12 }), (batches) =>
+      fc.property(fc.array(anyBatch, { minLength: 4, maxLength: 12 }), (batches) =>
         inTemporaryFolder(async (folder) => {
           const open = () => LevelKeyValues.open({ folder, shardCount: 3 });
           const first = await open();

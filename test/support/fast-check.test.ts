@@ -7,8 +7,8 @@ import { projectRoot } from './oracle.ts';
 import { SEED } from './seeds.ts';
 
 describe('property tests', () => {
-  it('run with the global seed', () => {
-    expect(fc.check(fc.property(fc.nat(), () => true)).seed).to.equal(SEED);
+  it('run with the global seed', async () => {
+    expect(await fc.sample(fc.nat())).to.deep.equal(await fc.sample(fc.nat(), { seed: SEED }));
   });
 
   it('take the seed from TEST_SEED', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SEED } from './seeds.ts';
 
 // Tests import fast-check from here, so that the seed also applies without a Mocha configuration.

@@ -35,7 +35,7 @@ export class ManualClock implements Clock {
 
   /** Runs `soon` callbacks and pending promises until three consecutive ticks are idle. */
   async settle(): Promise<void> {
-    for (let idleTicks = 0; idleTicks < 3; ) {
+    for (let idleTicks = 0; idleTicks < 3;) {
       const callbacks = this.#soon.splice(0);
       idleTicks = callbacks.length === 0 ? idleTicks + 1 : 0;
       for (const callback of callbacks) callback();

@@ -60,7 +60,7 @@ describe('topology rendering', function () {
     expect(count(topologyMermaid(view), '#34;#93;#60;b#62;#38;amp#59;#92;N#92;u000a')).to.equal(4);
   });
 
-  it('shows every node despite cycles, duplicate names and unknown successors', () => {
+  it('shows every node despite cycles, duplicate names and unknown successors', async () => {
     const name = fc.constantFrom('a', 'b', 'c', '', '__proto__');
     const node = fc
       .tuple(name, fc.array(name), fc.array(name))
@@ -77,7 +77,7 @@ describe('topology rendering', function () {
       );
       expect(changes).to.deep.equal([]);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it('bounds the layout queue, and continues after a layout misses its deadline', async () => {

@@ -86,7 +86,7 @@ describe('classic Kafka Streams metadata', () => {
     });
   }
 
-  it('preserves every subscription field that the versions have', () => {
+  it('preserves every subscription field that the versions have', async () => {
     const subscriptions = fc.record({
       consumerVersion: fc.nat(3),
       topics: list(name),
@@ -115,10 +115,10 @@ describe('classic Kafka Streams metadata', () => {
         ...(value.version < 11 && { clientTags: [] }),
       });
     });
-    fc.assert(property, { numRuns: times(100) });
+    await fc.assert(property, { numRuns: times(100) });
   });
 
-  it('preserves every assignment field', () => {
+  it('preserves every assignment field', async () => {
     const assignments = fc.record({
       consumerVersion: fc.nat(3),
       assignedPartitions: byTopic,
@@ -134,10 +134,10 @@ describe('classic Kafka Streams metadata', () => {
     const property = fc.property(assignments, (value) => {
       expect(decodeAssignment(encodeAssignment(value))).to.deep.equal(value);
     });
-    fc.assert(property, { numRuns: times(100) });
+    await fc.assert(property, { numRuns: times(100) });
   });
 
-  it('either rejects corrupted bytes with a WireError or decodes a value that can be encoded', () => {
+  it('either rejects corrupted bytes with a WireError or decodes a value that can be encoded', async () => {
     const edits = list(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0x7f, 0xff))));
     const outcomes = new Set<string>();
     const property = fc.property(
@@ -161,7 +161,7 @@ describe('classic Kafka Streams metadata', () => {
         outcomes.add('decoded');
       },
     );
-    fc.assert(property, { numRuns: times(1_500) });
+    await fc.assert(property, { numRuns: times(1_500) });
     expect(outcomes.size).to.equal(2);
   });
 

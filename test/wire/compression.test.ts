@@ -82,7 +82,7 @@ describe('compressed record batches', () => {
   });
 
   // A batch's checksum would reject this damage before it reaches the framing.
-  it('returns bounded output or a WireError for damaged framing', () => {
+  it('returns bounded output or a WireError for damaged framing', async () => {
     const blocks = recorded.map(({ compression, base64 }) => ({
       compression,
       block: Buffer.from(base64, 'base64').subarray(BATCH_HEADER_BYTES),
@@ -105,6 +105,6 @@ describe('compressed record batches', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: times(300) });
+    await fc.assert(property, { numRuns: times(300) });
   });
 });

@@ -63,10 +63,10 @@ describe('the tagged field of direct mode', () => {
     });
   });
 
-  it('is read from any bytes without an exception, and only with the last tag', () => {
+  it('is read from any bytes without an exception, and only with the last tag', async () => {
     const bytes = fc.array(fc.constantFrom(0, 1, 2, 0x4e, 0x8e, 0x90), { maxLength: 6 });
     const flags = fc.array(fc.constantFrom(0x00, 0x8d, 0x8e, 0x90), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, flags, (start, tags) => {
         const frame = Buffer.from([...start, ...tags.flatMap((tag) => [tag, 0x4e, 1, 1])]);
         if (readDirectFields(frame) !== undefined) expect(frame.at(-4)).to.equal(0x90);

@@ -17,16 +17,16 @@ function lengthPrefix(length: number): Buffer {
 }
 
 describe('FrameSplitter', () => {
-  it('returns the same frames however the stream is chunked', () => {
+  it('returns the same frames however the stream is chunked', async () => {
     const payloads = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 6 });
     const cuts = fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(payloads, cuts, (frames, sizes) => {
         const stream = Buffer.concat(frames.map(framed));
         const splitter = new FrameSplitter(50);
         const received: Buffer[] = [];
         let chunkIndex = 0;
-        for (let offset = 0; offset < stream.length; ) {
+        for (let offset = 0; offset < stream.length;) {
           const size = sizes[chunkIndex % sizes.length] ?? 1;
           received.push(...splitter.push(stream.subarray(offset, offset + size)));
           offset += size;

@@ -46,14 +46,14 @@ function expectValueOrWireError(decode: () => unknown): void {
 }
 
 /** Decoders return views, so a corrupt length must not cause a large allocation. */
-function expectBoundedAllocation(run: () => void): void {
+async function expectBoundedAllocation(run: () => Promise<void>): Promise<void> {
   const before = process.memoryUsage().arrayBuffers;
-  run();
+  await run();
   expect(process.memoryUsage().arrayBuffers - before).to.be.lessThan(64 * 1024 * 1024);
 }
 
 describe('corrupt input', () => {
-  it('messages decode to a value or a WireError', () => {
+  it('messages decode to a value or a WireError', async () => {
     const known = readVectors('messages.jsonl').filter(({ api, direction }) => {
       const entry = Object.values(apis).find(({ name }) => name === api);
       return direction === 'request' ? entry?.request !== undefined : entry !== undefined;
@@ -66,10 +66,10 @@ describe('corrupt input', () => {
         decode(api?.name ?? 'Heartbeat', Number(vector['version']), reader),
       );
     });
-    expectBoundedAllocation(() => fc.assert(property, { numRuns: 5000 }));
+    await expectBoundedAllocation(() => fc.assert(property, { numRuns: 5000 }));
   });
 
-  it('random bytes decode to a value or a WireError for every message', () => {
+  it('random bytes decode to a value or a WireError for every message', async () => {
     const bytes = fc.uint8Array({ maxLength: 60 }).map((array) => Buffer.from(array));
     const property = fc.property(fc.constantFrom(...Object.values(apis)), bytes, (api, noise) => {
       for (let version = api.minVersion; version <= api.maxVersion; version++) {
@@ -77,19 +77,19 @@ describe('corrupt input', () => {
         expectValueOrWireError(() => decodeResponse(api.name, version, new Reader(noise)));
       }
     });
-    expectBoundedAllocation(() => fc.assert(property, { numRuns: 1000 }));
+    await expectBoundedAllocation(() => fc.assert(property, { numRuns: 1000 }));
   });
 
-  it('frames and headers decode to a value or a WireError', () => {
+  it('frames and headers decode to a value or a WireError', async () => {
     const frames = readVectors('headers.jsonl').filter(({ kind }) => kind === 'request-frame');
     const property = fc.property(sampleOf(frames), damages, (vector, damage) => {
       const stream = corrupt(Buffer.from(String(vector['hex']), 'hex'), damage);
       expectValueOrWireError(() => new FrameSplitter().push(stream).map(decodeRequestHeader));
     });
-    expectBoundedAllocation(() => fc.assert(property, { numRuns: 2000 }));
+    await expectBoundedAllocation(() => fc.assert(property, { numRuns: 2000 }));
   });
 
-  it('records decode to a value or a WireError', () => {
+  it('records decode to a value or a WireError', async () => {
     const property = fc.property(
       fc.constantFrom(...readVectors('records.jsonl')),
       damages,
@@ -101,10 +101,10 @@ describe('corrupt input', () => {
         );
       },
     );
-    expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));
+    await expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));
   });
 
-  it('record batches decode to a value or a WireError', () => {
+  it('record batches decode to a value or a WireError', async () => {
     const property = fc.property(
       sampleOf(readVectors('batches.jsonl')),
       damages,
@@ -116,7 +116,7 @@ describe('corrupt input', () => {
         );
       },
     );
-    expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));
+    await expectBoundedAllocation(() => fc.assert(property, { numRuns: 3000 }));
   });
 });
 

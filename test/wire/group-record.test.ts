@@ -121,8 +121,8 @@ describe('group records', () => {
     });
   });
 
-  it('round-trips any current assignment', () => {
-    fc.assert(
+  it('round-trips any current assignment', async () => {
+    await fc.assert(
       fc.property(current, (value) => {
         const record: GroupRecord = {
           type: 'currentAssignment',

@@ -13,7 +13,7 @@ describe('the endpoint map of a heartbeat response', () => {
   for (let version = apis[API].minVersion; version <= apis[API].maxVersion; version++) {
     const responses = valueOfMessage(apis[API].response, version);
 
-    it(`has the same bytes in every response that shares it (version ${version})`, () => {
+    it(`has the same bytes in every response that shares it (version ${version})`, async () => {
       const property = fc.property(responses, responses, (first, second) => {
         const { partitionsByUserEndpoint } = decodeResponseFrame(
           API,
@@ -26,16 +26,16 @@ describe('the endpoint map of a heartbeat response', () => {
           encode(version, { ...second, partitionsByUserEndpoint: copy }),
         );
       });
-      fc.assert(property, { numRuns: 25 });
+      await fc.assert(property, { numRuns: 25 });
     });
 
-    it(`can be skipped, which leaves the other fields as they are (version ${version})`, () => {
+    it(`can be skipped, which leaves the other fields as they are (version ${version})`, async () => {
       const property = fc.property(responses, (response) => {
         const frame = encode(version, response);
         const { partitionsByUserEndpoint: _, ...others } = decodeResponseFrame(API, version, frame);
         expect(decodeWithoutEndpoints(version, frame)).to.deep.equal(others);
       });
-      fc.assert(property, { numRuns: 25 });
+      await fc.assert(property, { numRuns: 25 });
     });
   }
 

@@ -45,8 +45,8 @@ type Primitives = Readonly<Record<string, (value?: unknown) => unknown>>;
 
 describe('Reader and Writer', () => {
   for (const [name, values] of primitives) {
-    it(`${name}() round-trips and rejects truncated input`, () => {
-      fc.assert(
+    it(`${name}() round-trips and rejects truncated input`, async () => {
+      await fc.assert(
         fc.property(values, (value) => {
           const bytes = encode((writer) => (writer as unknown as Primitives)[name]?.(value));
           const reader = new Reader(bytes);

@@ -52,8 +52,8 @@ const batches = fc.array(
 );
 
 describe('record batches', () => {
-  it('round-trips any list of batches', () => {
-    fc.assert(
+  it('round-trips any list of batches', async () => {
+    await fc.assert(
       fc.property(batches, (generated) => {
         const given: RecordBatch[] = generated.map((batch) => ({
           ...batch,

@@ -26,7 +26,7 @@ function decoded(schema: AnyMessage, version: number, bytes: Buffer): unknown {
   return value;
 }
 
-function expectRoundTrip(schema: AnyMessage): void {
+async function expectRoundTrip(schema: AnyMessage): Promise<void> {
   for (let version = schema.minVersion; version <= schema.maxVersion; version++) {
     const encode = compileEncoder(schema, version);
     const decode = compileDecoder(schema, version);
@@ -37,22 +37,22 @@ function expectRoundTrip(schema: AnyMessage): void {
       expect(decode(reader)).to.deep.equal(value);
       expect(reader.remaining).to.equal(0);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   }
 }
 
 describe('messages', () => {
   for (const api of Object.values<Api>(apis)) {
-    it(`${api.name}: decode(encode(x)) = x in versions ${api.minVersion} to ${api.maxVersion}`, () => {
-      if (api.request !== undefined) expectRoundTrip(api.request);
-      expectRoundTrip(api.response);
+    it(`${api.name}: decode(encode(x)) = x in versions ${api.minVersion} to ${api.maxVersion}`, async () => {
+      if (api.request !== undefined) await expectRoundTrip(api.request);
+      await expectRoundTrip(api.response);
     });
   }
 
   for (const { name, key, value } of Object.values(recordTypes)) {
-    it(`record ${name}: decode(encode(x)) = x for key and value`, () => {
-      expectRoundTrip(key);
-      expectRoundTrip(value);
+    it(`record ${name}: decode(encode(x)) = x for key and value`, async () => {
+      await expectRoundTrip(key);
+      await expectRoundTrip(value);
     });
   }
 

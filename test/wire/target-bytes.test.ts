@@ -26,8 +26,8 @@ function recordOf(groupId: string, memberId: string, value: TasksByRole | null) 
 }
 
 describe('targetBytesMax()', () => {
-  it('is at least the encoded size of the key and value', () => {
-    fc.assert(
+  it('is at least the encoded size of the key and value', async () => {
+    await fc.assert(
       fc.property(text, text, fc.option(target), (groupId, memberId, value) => {
         const record = recordOf(groupId, memberId, value);
         expect(targetBytesMax(record)).to.be.at.least(bytesOf(record));

@@ -28,7 +28,7 @@ export async function createClassicGroup(bootstrap: HostPort, size: number): Pro
 /** The leader starts another round until all members have joined. */
 async function joinAndSync(connection: ClientConnection, size: number): Promise<void> {
   const request = { ...classicJoin(), groupId: CLASSIC, sessionTimeoutMs: SESSION_TIMEOUT_MS };
-  for (let memberId = ''; ; ) {
+  for (let memberId = ''; ;) {
     const joined = await connection.request('JoinGroup', { ...request, memberId });
     memberId = joined.memberId;
     if (joined.errorCode === ERROR_CODES.MEMBER_ID_REQUIRED) continue;

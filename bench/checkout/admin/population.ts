@@ -97,7 +97,7 @@ export async function createLargeGroup(address: HostPort, origin: string): Promi
     await Promise.all(replaced.map((member) => member.leave()));
     await Promise.all(replaced.map(join));
     for (const _ of range(3)) await sleep(RETRY_MS).then(heartbeat);
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const response = await fetch(`${origin}/groups/${LARGE}/journal?limit=1000&after=${cursor}`);
       if (!response.ok) throw new Error(`Cannot read the journal: ${await response.text()}`);
       const page = (await response.json()) as JournalResponse;

@@ -16,8 +16,7 @@ import { fetchAdmin } from '../fetch-admin.ts';
 
 /** A problem file (`-` for standard input), or a live group to fetch from the admin API. */
 export type ProblemSource =
-  | { readonly file: string }
-  | { readonly group: string; readonly admin: HostPort };
+  { readonly file: string } | { readonly group: string; readonly admin: HostPort };
 
 const STANDARD_INPUT = '-';
 
@@ -59,7 +58,7 @@ function readBounded(file: string): Buffer {
   const chunks: Buffer[] = [];
   const descriptor = openSync(file, 'r');
   try {
-    for (let size = 0; ; ) {
+    for (let size = 0; ;) {
       const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
       const length = readSync(descriptor, chunk);
       if (length === 0) return Buffer.concat(chunks);

@@ -25,8 +25,7 @@ export type AssignorSuccess = {
 };
 
 export type AssignorResult =
-  | AssignorSuccess
-  | { readonly assignor: string; readonly error: string };
+  AssignorSuccess | { readonly assignor: string; readonly error: string };
 
 /** Builds the `problem` object of `assign --json`. The public key `cell` is the problem's name. */
 export function summarizeProblem({

@@ -64,7 +64,7 @@ export class DirectCommits {
       .map((member) => this.#watch(groupId, member, generationId));
     const isUndecided = ({ member, hasAdvanced }: Watch): boolean =>
       !hasAdvanced && member.assignment.activeTasks.length > 0 && !observed(member)?.hasCommitted;
-    for (let undecided = watches.filter(isUndecided); undecided.length > 0; ) {
+    for (let undecided = watches.filter(isUndecided); undecided.length > 0;) {
       const offsets = await this.#readOffsets(groupId, undecided);
       // A commit that is still passing through the gateway may have moved an offset.
       const isDrained = await gate.drain(groupId, COMMIT_APIS);

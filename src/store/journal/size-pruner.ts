@@ -68,7 +68,7 @@ export class SizePruner {
   async take(bytes: number, countMax: number): Promise<readonly IndexEntry[]> {
     const taken: IndexEntry[] = [];
     const readAhead = new Map<string, Entry[]>();
-    for (let freed = 0; freed < bytes && taken.length < countMax; ) {
+    for (let freed = 0; freed < bytes && taken.length < countMax;) {
       const groupId = this.#sizes.largest();
       if (groupId === undefined) break;
       if (!readAhead.get(groupId)?.length) readAhead.set(groupId, await this.#readOldest(groupId));

@@ -6,9 +6,7 @@ import type { ApiName, RequestInput, ResponseOf } from '../../wire/apis.ts';
  * requests that must not wait for each other use different channels.
  */
 export type Destination =
-  | 'any'
-  | 'controller'
-  | { readonly nodeId: number; readonly channel: string };
+  'any' | 'controller' | { readonly nodeId: number; readonly channel: string };
 
 /** The Kafka store's access to the cluster. */
 export interface Brokers {

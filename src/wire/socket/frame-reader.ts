@@ -93,7 +93,7 @@ export class FrameReader {
       this.#advance(byteCount);
       return;
     }
-    for (let position = 0; position < byteCount && this.#state !== 'stopped'; ) {
+    for (let position = 0; position < byteCount && this.#state !== 'stopped';) {
       if (this.#state === 'body') {
         const copied = source.copy(this.#buffer, this.#filledBytes, position, byteCount);
         position += copied;

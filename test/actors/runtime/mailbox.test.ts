@@ -56,11 +56,11 @@ describe('Mailbox', () => {
     expect(box.size).to.equal(0);
   });
 
-  it('preserves the order within each group for any sequence of pushes and takes', () => {
+  it('preserves the order within each group for any sequence of pushes and takes', async () => {
     const groups = fc.constantFrom('a', 'b', 'c', 'd');
     const costs = fc.constantFrom<MessageCost>('short', 'long');
     const put = fc.record({ group: groups, cost: costs });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(put, costs), { maxLength: 200 }), (steps) => {
         const box = mailbox();
         const model = new Map<string, Item[]>();

@@ -118,8 +118,8 @@ describe('Scheduler', () => {
     expect(sizes).to.deep.equal([8, 8, 2, 2, 2, 2, 2, 2, 2, 2]);
   });
 
-  it('delays a short message only by the current tick and other short messages', () => {
-    fc.assert(
+  it('delays a short message only by the current tick and other short messages', async () => {
+    await fc.assert(
       fc.property(
         fc.array(long, { maxLength: 40 }),
         fc.array(short, { minLength: 1, maxLength: 15 }),
@@ -143,8 +143,8 @@ describe('Scheduler', () => {
     );
   });
 
-  it('processes short messages first and starts none after the budget of its phase is spent', () => {
-    fc.assert(
+  it('processes short messages first and starts none after the budget of its phase is spent', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(long, short), { minLength: 1, maxLength: 60 }), (generated) => {
         const loop = new SimulatedEventLoop(3);
         loop.run(generated.map((work) => ({ ...work, shard: shardOf(work.group) })));

@@ -79,7 +79,7 @@ describe('Timers', () => {
       fc.record({ do: fc.constant('pass' as const), ms: fc.nat({ max: 200 }) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
         const clock = new ManualClock(0);
         const { timers, fired } = createTimers(clock);
         const deadlines = new Map<string, number>();

@@ -190,13 +190,13 @@ describe('console views', () => {
     expect(entries[0]).to.equal(first);
   });
 
-  it('serializes like JSON.stringify', () => {
+  it('serializes like JSON.stringify', async () => {
     const field = fc.oneof(
       fc.jsonValue({ maxDepth: 2 }),
       fc.constant(undefined),
       fc.array(fc.string({ unit: 'binary' }), { maxLength: 150, size: 'max' }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(fc.string(), field, { maxKeys: 3 }), (response) => {
         expect(String(runToCompletion(serialize(response)))).to.equal(
           `${JSON.stringify(response)}\n`,

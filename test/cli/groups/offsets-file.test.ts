@@ -82,7 +82,7 @@ describe('an offsets file', () => {
     expect(() => parseOffsets(text, 'f')).to.throw(/^f, line 2: a quote is not closed/);
   });
 
-  it('gives a usage error or an offset that is written in it', () => {
+  it('gives a usage error or an offset that is written in it', async () => {
     const unit = fc.constantFrom('in,0,', 'in;1;', '12', '0', ...',;\t". E\r\n');
     const property = fc.property(fc.string({ unit, maxLength: 8 }), (text) => {
       try {
@@ -91,6 +91,6 @@ describe('an offsets file', () => {
         return error instanceof CommandError;
       }
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

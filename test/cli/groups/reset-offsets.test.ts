@@ -179,7 +179,7 @@ describe('parseResetRequest', () => {
     }
   });
 
-  it('returns a valid target or a usage error for any mutation of a valid value', () => {
+  it('returns a valid target or a usage error for any mutation of a valid value', async () => {
     const samples = Object.entries({
       toDatetime: '2026-01-31T08:00:00.000+01:00',
       byDuration: 'P1DT2H3M4.5S',
@@ -203,6 +203,6 @@ describe('parseResetRequest', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
   });
 });

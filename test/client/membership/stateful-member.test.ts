@@ -252,7 +252,7 @@ describe('ManagedMember with state, an instance id or patterns', () => {
         isFenced: fc.constantFrom(false, false, false, true),
       });
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 5 }), async (steps) => {
+        fc.property(fc.array(step, { maxLength: 5 }), async (steps) => {
           reset();
           const member = await join({});
           for (const { roles, delayMs, isFenced } of steps) {

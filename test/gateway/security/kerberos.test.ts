@@ -18,8 +18,8 @@ describe('authorizationId', () => {
     expect(tokens.map(authorizationId)).to.deep.equal(['a@B', ...Array(5).fill(undefined)]);
   });
 
-  it('never reads beyond a damaged token', () => {
-    fc.assert(
+  it('never reads beyond a damaged token', async () => {
+    await fc.assert(
       fc.property(fc.nat(40), fc.uint8Array({ maxLength: 30 }), (length, tail) => {
         const token = Buffer.concat([wrapToken('a@B').subarray(0, length), tail]);
         expect(authorizationId(token)?.length ?? 0).to.be.at.most(Math.max(0, token.length - 20));

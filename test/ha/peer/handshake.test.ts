@@ -141,7 +141,7 @@ describe('peer handshake', () => {
     const port = await openServer();
     const chunks: Buffer[] = [];
     const recorder = createServer((socket) =>
-      splice(socket, connect(port, host)).on('data', (chunk) => chunks.push(chunk)),
+      splice(socket, connect(port, host)).on('data', (chunk: Buffer) => chunks.push(chunk)),
     );
     await call(await listen(recorder));
     expect(Buffer.concat(chunks).includes(SECRET)).to.equal(false);

@@ -31,7 +31,7 @@ describe('stores written by openssl and keytool', () => {
   }
 
   /** A damaged store is rejected, unless the damage leaves the key intact. */
-  function fuzz(name: string, keyPassword?: string): void {
+  async function fuzz(name: string, keyPassword?: string): Promise<void> {
     const original = read(name);
     const expected = createPrivateKey(leaf.key);
     const damage = fc.property(
@@ -49,7 +49,7 @@ describe('stores written by openssl and keytool', () => {
         }
       },
     );
-    fc.assert(damage, { numRuns: IS_EXTENDED ? 1_000 : 100 });
+    await fc.assert(damage, { numRuns: IS_EXTENDED ? 1_000 : 100 });
   }
 
   before(() => {
@@ -93,7 +93,7 @@ describe('stores written by openssl and keytool', () => {
 
   it('survives damage to a PKCS12 store', async () => {
     await exportStore('-iter 1 -passout pass:');
-    fuzz('a.p12');
+    await fuzz('a.p12');
   });
 
   extended(() => {

@@ -101,7 +101,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
       let isOver = false;
       async function longestSilenceMs(clientIdPrefix: string): Promise<number> {
         let longestMs = 0;
-        for (let isLast = false; !isLast; ) {
+        for (let isLast = false; !isLast;) {
           isLast = isOver;
           const sinceMs = Date.now();
           await site.meter.nextHeartbeat(clientIdPrefix);

@@ -69,12 +69,12 @@ describe('decideDelete()', () => {
     }
   });
 
-  it('leaves a log that replays to an empty entry, for any offsets', () => {
+  it('leaves a log that replays to an empty entry, for any offsets', async () => {
     const offsets = fc.uniqueArray(
       fc.record({ topic: fc.constantFrom('a', 'b', 'in'), partition: fc.nat({ max: 4 }) }),
       { selector: ({ topic, partition }) => `${topic} ${partition}` },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(offsets, fc.boolean(), (committed, hasGroup) => {
         fc.pre(hasGroup || committed.length > 0);
         const before = [

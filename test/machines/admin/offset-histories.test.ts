@@ -136,8 +136,8 @@ function snapshot(entry: GroupEntry) {
 }
 
 describe('random commits, deletions and expiry in an empty group', () => {
-  it('match the reference model, and replay to the live state with or without compaction', () => {
-    fc.assert(
+  it('match the reference model, and replay to the live state with or without compaction', async () => {
+    await fc.assert(
       fc.property(steps, (history) => {
         const model = new ReferenceGroup();
         const log: GroupRecord[] = [];

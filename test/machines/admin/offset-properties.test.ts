@@ -19,8 +19,8 @@ describe('offset properties', () => {
     })
     .map(({ in: ins, other, ...rest }) => commitOf({ in: ins, other }, rest));
 
-  it('decideCommit() agrees with validateCommit() and stores every accepted offset', () => {
-    fc.assert(
+  it('decideCommit() agrees with validateCommit() and stores every accepted offset', async () => {
+    await fc.assert(
       fc.property(entries, requests, (entry, request) => {
         const decision = decideCommit(entry, request, CONTEXT);
         const response = validateCommit(entry, request, TOPICS, COORDINATOR);
@@ -40,8 +40,8 @@ describe('offset properties', () => {
     );
   });
 
-  it('all existing partitions in a commit get the same member or epoch error', () => {
-    fc.assert(
+  it('all existing partitions in a commit get the same member or epoch error', async () => {
+    await fc.assert(
       fc.property(entries, requests, (entry, request) => {
         const errors = validateCommit(entry, request, TOPICS, COORDINATOR).topics.flatMap((topic) =>
           topic.partitions.map((partition) => partition.error),
@@ -62,8 +62,8 @@ describe('offset properties', () => {
     { maxLength: 8 },
   );
 
-  it('expiry is idempotent and keeps recent offsets and those of subscribed topics', () => {
-    fc.assert(
+  it('expiry is idempotent and keeps recent offsets and those of subscribed topics', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(EMPTY, LIVE, entryOf([])),
         offsets,

@@ -166,8 +166,8 @@ describe('installResult()', () => {
     });
   });
 
-  it('installs the result correctly after any membership changes during the run (OFF-3, ASG-8, ASG-10)', () => {
-    fc.assert(
+  it('installs the result correctly after any membership changes during the run (OFF-3, ASG-8, ASG-10)', async () => {
+    await fc.assert(
       fc.property(
         steps,
         steps,

@@ -90,8 +90,8 @@ function runXState(machine: AnyStateMachine, current: string, event: { type: str
 }
 
 describe('step()', () => {
-  it('agrees with XState on the next state, the actions and whether the event is handled', () => {
-    fc.assert(
+  it('agrees with XState on the next state, the actions and whether the event is handled', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...tables),
         small,
@@ -165,8 +165,8 @@ describe('the group machine', () => {
     'Stable',
   );
 
-  it('derives the state independently of the previous one', () => {
-    fc.assert(
+  it('derives the state independently of the previous one', async () => {
+    await fc.assert(
       fc.property(live, live, recordApplied, (first, second, event) => {
         expect(nextGroupState(first, event)).to.equal(nextGroupState(second, event));
       }),

@@ -330,13 +330,13 @@ describe('resolveGroupSettings()', () => {
     });
   });
 
-  it('stays within bounds for any stored values, and never warns about valid ones', () => {
+  it('stays within bounds for any stored values, and never warns about valid ones', async () => {
     const texts = fc.oneof(
       fc.integer({ min: -100, max: 70_000 }).map(String),
       fc.constantFrom('', 'x', 'true', 'a,a', 'sticky', '9'.repeat(25)),
     );
     const names = fc.constantFrom(...groupConfigs.keys());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.dictionary(names, texts), (overrides) => {
         const { settings, warnings } = resolve(overrides);
         expect(settings.sessionTimeoutMs).to.be.within(45_000, 60_000);

@@ -83,8 +83,8 @@ const unlimited = { groups: Number.POSITIVE_INFINITY, tasks: 0 };
 const noReasons = () => () => undefined;
 
 describe('findMoves()', () => {
-  it('finds each task that moves once, and nothing else', () => {
-    fc.assert(
+  it('finds each task that moves once, and nothing else', async () => {
+    await fc.assert(
       fc.property(target, target, (before, after) => {
         const generator = findMoves(changesOf(before, after), noReasons, unlimited);
         const { groups, taskCount } = runCountingYields(generator).result;
@@ -112,8 +112,8 @@ describe('findMoves()', () => {
     expect(stops).to.equal(6 * 2);
   });
 
-  it('stops collecting once both limits are reached, but still counts every move', () => {
-    fc.assert(
+  it('stops collecting once both limits are reached, but still counts every move', async () => {
+    await fc.assert(
       fc.property(target, target, fc.nat(6), fc.nat(8), (before, after, groups, tasks) => {
         const changes = changesOf(before, after);
         const whole = runCountingYields(findMoves(changes, noReasons, unlimited)).result;

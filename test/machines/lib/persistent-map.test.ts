@@ -32,8 +32,8 @@ function setAll(map: PersistentMap<number>, entries: readonly (readonly [string,
 }
 
 describe('PersistentMap', () => {
-  it('reports exactly the keys that differ between two maps', () => {
-    fc.assert(
+  it('reports exactly the keys that differ between two maps', async () => {
+    await fc.assert(
       fc.property(
         fc.array(change, { maxLength: 80 }),
         fc.array(change, { maxLength: 20 }),
@@ -58,9 +58,9 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('gives the same result for setAll() as for repeated set()', () => {
+  it('gives the same result for setAll() as for repeated set()', async () => {
     const entry = fc.tuple(key, fc.nat({ max: 3 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.array(entry), (before, entries) => {
         const { plain, map } = applyChanges(before);
         const all = setAll(map, entries);
@@ -73,8 +73,8 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('behaves like a Map', () => {
-    fc.assert(
+  it('behaves like a Map', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), key, (changes, other) => {
         const { plain, map } = applyChanges(changes);
         expect(map.size).to.equal(plain.size);
@@ -87,8 +87,8 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('iterates in an order that is independent of the update history', () => {
-    fc.assert(
+  it('iterates in an order that is independent of the update history', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), (changes) => {
         const { plain, map } = applyChanges(changes);
         expect([...map]).to.deep.equal([...PersistentMap.from([...plain].reverse())]);
@@ -96,8 +96,8 @@ describe('PersistentMap', () => {
     );
   });
 
-  it('leaves the original unchanged after an update', () => {
-    fc.assert(
+  it('leaves the original unchanged after an update', async () => {
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 40 }), fc.array(change), (before, after) => {
         const { map } = applyChanges(before);
         const entries = [...map];

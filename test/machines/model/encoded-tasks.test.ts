@@ -45,8 +45,8 @@ const taskNumbers = fc
   .map((tasks) => tasks.sort((a, b) => a - b));
 
 describe('EncodedTasks', () => {
-  it('behaves like plain lists when read, serialized, counted or detached', () => {
-    fc.assert(
+  it('behaves like plain lists when read, serialized, counted or detached', async () => {
+    await fc.assert(
       fc.property(taskNumbers, taskNumbers, (active, standby) => {
         const tasks = encoded(numberingOf(3), active, standby);
         const expected = plain(3, active, standby);
@@ -67,9 +67,9 @@ describe('EncodedTasks', () => {
     );
   });
 
-  it('compares by tasks against any numbering and against plain lists', () => {
+  it('compares by tasks against any numbering and against plain lists', async () => {
     const numbering = numberingOf(3);
-    fc.assert(
+    await fc.assert(
       fc.property(
         taskNumbers,
         taskNumbers,

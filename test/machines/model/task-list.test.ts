@@ -47,8 +47,8 @@ function checkOrder(tasks: TaskList): void {
 }
 
 describe('task lists', () => {
-  it('are sorted and deduplicated for any input', () => {
-    fc.assert(
+  it('are sorted and deduplicated for any input', async () => {
+    await fc.assert(
       fc.property(rawTasks, (tasks) => {
         const list = toTaskList(tasks);
         checkOrder(list);
@@ -59,8 +59,8 @@ describe('task lists', () => {
     );
   });
 
-  it('agree with plain sets in every operation', () => {
-    fc.assert(
+  it('agree with plain sets in every operation', async () => {
+    await fc.assert(
       fc.property(rawTasks, rawTasks, (first, other) => {
         const [a, b] = [toTaskList(first), toTaskList(other)];
         const [setA, setB] = [names(a), names(b)];
@@ -84,13 +84,13 @@ describe('task lists', () => {
     );
   });
 
-  it('keep the epoch of each active task (REC-5)', () => {
+  it('keep the epoch of each active task (REC-5)', async () => {
     const epochsOf = (list: ActiveTaskList) => {
       const epochs = new Map<string, number>();
       forEachTask(list, (id, partition, epoch) => epochs.set(taskKey(id, partition), epoch));
       return epochs;
     };
-    fc.assert(
+    await fc.assert(
       fc.property(rawTasks, rawTasks, (first, other) => {
         const old = withEpoch(toTaskList(first), 3);
         const added = withEpoch(subtractTasks(toTaskList(other), old), 7);

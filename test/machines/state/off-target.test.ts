@@ -67,8 +67,8 @@ function targetTasksOf({ members, targets }: Group): number {
 }
 
 describe('members off target', () => {
-  it('match a full recomputation after every record (WU-2)', () => {
-    fc.assert(
+  it('match a full recomputation after every record (WU-2)', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 24 }), (steps) => {
         let entry = emptyGroupEntry('G');
         for (const record of steps.flatMap(recordsOf)) {

@@ -153,8 +153,8 @@ function findViolations(
 }
 
 describe('configureTopology() for any topology', () => {
-  it('does not depend on the order of subtopologies or lists (E-2)', () => {
-    fc.assert(
+  it('does not depend on the order of subtopologies or lists (E-2)', async () => {
+    await fc.assert(
       fc.property(anyTopology, anyCounts, (input, existing) => {
         const other = topology(...input.subtopologies.map(reverseLists).toReversed());
         const topics = topicsOf(existing);
@@ -166,8 +166,8 @@ describe('configureTopology() for any topology', () => {
     );
   });
 
-  it('computes counts that pass an independent check', () => {
-    fc.assert(
+  it('computes counts that pass an independent check', async () => {
+    await fc.assert(
       fc.property(anyTopology, anyCounts, (input, existing) => {
         const configured = configureTopology(input, topicsOf(existing), kip);
         fc.pre(configured.toleratedMismatch === undefined);
@@ -177,8 +177,8 @@ describe('configureTopology() for any topology', () => {
     );
   });
 
-  it('is ready once the missing internal topics are created', () => {
-    fc.assert(
+  it('is ready once the missing internal topics are created', async () => {
+    await fc.assert(
       fc.property(anyTopology, anyCounts, (input, existing) => {
         for (const behaviour of [kip, kafka]) {
           const first = configureTopology(input, topicsOf(existing), behaviour);

@@ -285,11 +285,11 @@ describe('resolveTopology()', () => {
     expect(both.conflict).to.equal('ab');
   });
 
-  it('adds matched topics to the copartition group of their pattern (V-5)', () => {
+  it('adds matched topics to the copartition group of their pattern (V-5)', async () => {
     const names = ['a', 'b', 'c', 'd'];
     const patterns = ['p', 'q', 'r'];
     const indexes = (length: number) => fc.uniqueArray(fc.nat({ max: length - 1 }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.subarray(names), { minLength: 3, maxLength: 3 }),
         indexes(2),

@@ -119,9 +119,9 @@ describe('sameTopology()', () => {
     }
   });
 
-  it('accepts a clone, and distinguishes copartition groups with different topics', () => {
+  it('accepts a clone, and distinguishes copartition groups with different topics', async () => {
     const names = fc.uniqueArray(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(names, fc.nat({ max: 3 }), fc.nat({ max: 3 }), (sourceTopics, i, j) => {
         const grouped = (index: number) =>
           topology(

@@ -39,7 +39,7 @@ function referenceCounts({ subtopologies }: Topology): ReadonlyMap<string, numbe
     counts.set(name, partitions);
     fixedTopics.add(name);
   }
-  for (let changed = true; changed; ) {
+  for (let changed = true; changed;) {
     changed = false;
     for (const node of subtopologies) {
       const inputs = node.repartitionSourceTopics.map(({ name }) => counts.get(name) ?? 0);
@@ -79,9 +79,9 @@ function chain(length: number): { readonly topology: Topology; readonly readCoun
 describe('repartition topics in chains and cycles', () => {
   const kip = resolveBehaviour('kip');
 
-  it('get the same counts as with fixed-point iteration (V-8)', () => {
+  it('get the same counts as with fixed-point iteration (V-8)', async () => {
     let sized = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyGraph, fixed, (nodes, sizes) => {
         const input = topology(
           ...nodes.map(({ reads, follows, writes }, index) =>

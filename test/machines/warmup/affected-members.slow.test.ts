@@ -156,9 +156,9 @@ function affectedMembersOf(input: RefinerInput): AffectedMembers {
 }
 
 describe('findAffectedMembers()', () => {
-  it('selects members that yield the same refinement as the whole group', () => {
+  it('selects members that yield the same refinement as the whole group', async () => {
     const seen = { whole: 0, subset: 0, none: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(task, { minLength: TASKS, maxLength: TASKS }),
         fc.boolean(),
@@ -196,14 +196,14 @@ describe('findAffectedMembers()', () => {
     expect(active).to.deep.equal(['[]', '0:[0]']);
   });
 
-  it('selects no members if none holds a task, regardless of state on disk', () => {
+  it('selects no members if none holds a task, regardless of state on disk', async () => {
     const unheld = task.map((spec) => ({
       ...spec,
       holder: undefined,
       claimant: undefined,
       replica: undefined,
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(unheld, { minLength: TASKS, maxLength: TASKS }), (tasks) => {
         const subtopologies = [{ subtopologyId: '0', taskCount: TASKS, stateful: true }];
         const whole = refinerInput(memberSpecsOf(tasks), { subtopologies });

@@ -25,8 +25,8 @@ const targetsOf = ([owner, standby]: readonly string[]): Record<string, string> 
   );
 
 describe('placement with wrong offsets', () => {
-  it('always has an owner for a task, and comes to rest on the target', () => {
-    fc.assert(
+  it('always has an owner for a task, and comes to rest on the target', async () => {
+    await fc.assert(
       fc.property(
         fc.tuple(placement, placement),
         fc.tuple(claims, claims, claims),

@@ -97,8 +97,8 @@ function withoutDrains(spec: GroupSpec): RefinerInput {
 }
 
 describe('refine(): properties', () => {
-  it('satisfies every invariant for any valid input', () => {
-    fc.assert(
+  it('satisfies every invariant for any valid input', async () => {
+    await fc.assert(
       fc.property(groupSpec, (spec) => {
         const input = inputOf(spec);
         checkRefinement(input, refineOrThrow(input));
@@ -122,8 +122,8 @@ describe('refine(): properties', () => {
     expect(slices).to.deep.equal({ A: '0:[0-1]|[]|[]', B: '[]|0:[0]|[]', C: '[]|[]|0:[1]' });
   });
 
-  it('is deterministic and independent of the order of members and reports', () => {
-    fc.assert(
+  it('is deterministic and independent of the order of members and reports', async () => {
+    await fc.assert(
       fc.property(groupSpec, (spec) => {
         const input = inputOf(spec);
         const members = input.members.map((member) => ({
@@ -145,8 +145,8 @@ describe('refine(): properties', () => {
     );
   });
 
-  it('returns the same result when it reuses a previous index', () => {
-    fc.assert(
+  it('returns the same result when it reuses a previous index', async () => {
+    await fc.assert(
       fc.property(
         groupSpec,
         groupSpec,
@@ -177,8 +177,8 @@ describe('refine(): properties', () => {
     );
   });
 
-  it('computes slice presence consistently with the built slice (WU-15)', () => {
-    fc.assert(
+  it('computes slice presence consistently with the built slice (WU-15)', async () => {
+    await fc.assert(
       fc.property(groupSpec, (spec) => {
         const { index, refinement } = refineWithState(inputOf(spec));
         index?.members.forEach(({ memberId }) => {
@@ -191,8 +191,8 @@ describe('refine(): properties', () => {
     );
   });
 
-  it('reaches the target in a number of steps bounded by the slots if replicas catch up', () => {
-    fc.assert(
+  it('reaches the target in a number of steps bounded by the slots if replicas catch up', async () => {
+    await fc.assert(
       fc.property(groupSpec, (spec) => {
         const input = inputOf(spec);
         // The target is old, so that no task waits for a report or for a process to take a detour.
@@ -212,12 +212,12 @@ describe('refine(): properties', () => {
     );
   });
 
-  it('reaches the target for any reported lags without moving a task back', () => {
+  it('reaches the target for any reported lags without moving a task back', async () => {
     const lags = fc.array(fc.option(fc.bigInt({ min: -1n, max: 300n }), { nil: undefined }), {
       minLength: 20,
       maxLength: 20,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(groupSpec, lags, (spec, samples) => {
         const lagOf = (round: number, key: string) =>
           samples[(round * 7 + key.charCodeAt(key.length - 1)) % samples.length];
@@ -227,8 +227,8 @@ describe('refine(): properties', () => {
     );
   });
 
-  it('reaches the target without any reports, because waits time out', () => {
-    fc.assert(
+  it('reaches the target without any reports, because waits time out', async () => {
+    await fc.assert(
       fc.property(groupSpec, (spec) => {
         run(withoutDrains(spec), () => undefined, 200_000);
       }),

@@ -29,8 +29,8 @@ function memberOf(
 }
 
 describe('sumRestoringLags()', () => {
-  it('sums the lags of active tasks that have an end offset and exceed the acceptable lag', () => {
-    fc.assert(
+  it('sums the lags of active tasks that have an end offset and exceed the acceptable lag', async () => {
+    await fc.assert(
       fc.property(reports, reports, (offsets, ends) => {
         const member = memberOf(offsets, ends);
         let expected = 0n;

@@ -217,7 +217,7 @@ class DrainRun {
   /** Asks `isDone` after each tick, and returns false if the time runs out. */
   #runUntil(isDone: () => boolean): boolean {
     const { cluster } = this;
-    for (const endMs = cluster.nowMs + this.#limitMs; cluster.nowMs < endMs; ) {
+    for (const endMs = cluster.nowMs + this.#limitMs; cluster.nowMs < endMs;) {
       cluster.tick();
       this.#checker.check();
       if (isDone()) return true;

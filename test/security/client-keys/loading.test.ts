@@ -285,10 +285,10 @@ describe('the directory of client keys', () => {
     }
   });
 
-  it('reports any damage to a file with a fixed text', () => {
+  it('reports any damage to a file with a fixed text', async () => {
     const original = Buffer.from(pem(orders));
     const position = fc.nat(original.length - 1);
-    fc.assert(
+    await fc.assert(
       fc.property(position, fc.nat(255), position, (index, byte, length) => {
         const bytes = Buffer.from(original).fill(byte, index, index + 1);
         for (const { problem = 'It is' } of [bytes, bytes.subarray(0, length)].map(parseKeyFile))

@@ -28,13 +28,13 @@ describe('parseJaas()', () => {
     }
   });
 
-  it('returns any quoted password unchanged', () => {
+  it('returns any quoted password unchanged', async () => {
     const roundTrip = (password: string) =>
       parseJaas(`M required p=${JSON.stringify(password)};`).get('p') === password;
-    fc.assert(fc.property(fc.oneof(fc.string(), fc.string({ unit: 'grapheme' })), roundTrip));
+    await fc.assert(fc.property(fc.oneof(fc.string(), fc.string({ unit: 'grapheme' })), roundTrip));
   });
 
-  it('throws only its own error for arbitrary options', () => {
+  it('throws only its own error for arbitrary options', async () => {
     const texts = fc.string({ unit: fc.constantFrom(...'a="\'\\/*; \n') });
     const parse = (text: string) => {
       try {
@@ -43,6 +43,6 @@ describe('parseJaas()', () => {
         expect(error).to.be.instanceOf(PropertyError);
       }
     };
-    fc.assert(fc.property(texts, parse), { numRuns: 500 });
+    await fc.assert(fc.property(texts, parse), { numRuns: 500 });
   });
 });

@@ -203,7 +203,7 @@ describe('KafkaLog', () => {
       compacts: fc.boolean(),
     });
     return fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(anyStep, { maxLength: 8 }),
         fc.integer({ min: 1, max: 2000 }),
         async (steps, fetchBytesMax) => {

@@ -280,7 +280,7 @@ describe('a shard of the Kafka store', () => {
 
     it('keeps its state through any mix of them, takeovers and compactions', () =>
       fc.assert(
-        fc.asyncProperty(fc.array(anyStep, { minLength: 1, maxLength: 4 }), async (steps) => {
+        fc.property(fc.array(anyStep, { minLength: 1, maxLength: 4 }), async (steps) => {
           kafka = new FakeKafka();
           let { owner } = await populate();
           const written: GroupRecord[] = [...RECORDS];

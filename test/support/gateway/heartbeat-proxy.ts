@@ -6,7 +6,7 @@ export function heartbeatProxy(port: number, rewrite: (frame: Buffer) => Buffer)
   return createServer((client) => {
     const server = connect(port, '127.0.0.1');
     let pending = Buffer.alloc(0);
-    client.on('data', (chunk) => {
+    client.on('data', (chunk: Buffer) => {
       pending = Buffer.concat([pending, chunk]);
       while (pending.length >= 4 && pending.length >= 4 + pending.readInt32BE()) {
         const frame = pending.subarray(0, 4 + pending.readInt32BE());

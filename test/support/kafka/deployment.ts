@@ -108,7 +108,7 @@ export class Deployment {
 
   /** Returns the last count of each key, once all equal `expected` or the output has stopped. */
   async finalCounts(topic: string, expected: number): Promise<readonly number[]> {
-    for (let atLeast = KEYS; ; ) {
+    for (let atLeast = KEYS; ;) {
       const { records, keys } = await this.read(topic, atLeast);
       const counts = Object.values(keys).map(({ last }) => Number(last));
       const isComplete = counts.length === KEYS && counts.every((count) => count >= expected);

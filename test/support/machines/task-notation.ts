@@ -23,7 +23,7 @@ export function writeTasks(tasks: TaskList): string {
 
 function ranges(numbers: readonly number[]): string {
   const parts: string[] = [];
-  for (let from = 0; from < numbers.length; ) {
+  for (let from = 0; from < numbers.length;) {
     let to = from;
     while (numbers[to + 1] === (numbers[to] ?? 0) + 1) to++;
     parts.push(to === from ? `${numbers[from]}` : `${numbers[from]}-${numbers[to]}`);

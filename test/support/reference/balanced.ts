@@ -81,7 +81,7 @@ class ReferenceBalanced extends ReferenceGroup {
       this.problem.rackAwareAssignmentTags.every(
         (key) => this.tagOf(p, key) === this.tagOf(q, key),
       );
-    for (let isMoving = true; isMoving; ) {
+    for (let isMoving = true; isMoving;) {
       isMoving = false;
       for (const from of this.processIds) {
         for (const to of this.eligibleProcesses().filter((other) => hasSameTags(from, other))) {

@@ -52,7 +52,7 @@ export class VersionGenerator {
 
   #edit(start: Application, epoch: number, edits: readonly Edit[], count: number): Version {
     let version = deriveVersion(start, epoch);
-    for (let remaining = count; remaining > 0; ) {
+    for (let remaining = count; remaining > 0;) {
       const before = JSON.stringify(version.application);
       const application: Application = JSON.parse(before);
       this.#pick(edits)?.(application);

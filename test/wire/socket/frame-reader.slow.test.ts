@@ -39,7 +39,7 @@ function openReader(delivery: Delivery, pool = new BufferPool(), bytesMax = REQU
     frames: () => frames.map((frame) => Buffer.concat(frame)),
     /** Reads as a socket does with `onread`. */
     inPlace(bytes: Buffer) {
-      for (let position = 0; position < bytes.length; ) {
+      for (let position = 0; position < bytes.length;) {
         const target = reader.nextBuffer();
         const count = bytes.copy(target, 0, position);
         position += count;
@@ -73,7 +73,7 @@ describe('FrameReader', () => {
             [9, SEGMENT_BYTES, 65_536, 2 * MIB].map((bytes) => randomBytes(bytes + extra)),
           ),
         }));
-        for (let start = 0; start < 3 * MIB; ) {
+        for (let start = 0; start < 3 * MIB;) {
           const end = start + 1 + random.below(1 << random.below(18));
           for (const { subject, stream } of connections) subject[mode](stream.subarray(start, end));
           start = end;

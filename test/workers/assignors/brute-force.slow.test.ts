@@ -66,10 +66,10 @@ const BEST: Readonly<Record<string, readonly number[]>> = {
 };
 
 describe('assignors compared with exhaustive search', () => {
-  it('find the optimum for the recorded number of problems', () => {
+  it('find the optimum for the recorded number of problems', async () => {
     const actual = new Map<string, number[]>(ASSIGNORS.map((assignor) => [assignor, [0, 0, 0]]));
     // The recorded numbers belong to this seed.
-    for (const problem of fc.sample(tiny, { seed: 7, numRuns: RUNS })) {
+    for (const problem of await fc.sample(tiny, { seed: 7, numRuns: RUNS })) {
       const all = everyAssignment(problem).map((owners) => measure(problem, owners));
       const best = Object.values(ORDERS).map((order) => all.reduce((a, b) => better(order, a, b)));
       for (const [assignor, counts] of actual) {

@@ -4,12 +4,12 @@ import { previousNumbers, TasksByMember } from '../../../workers/encoding/tasks-
 import { fc } from '../../support/fast-check.ts';
 
 describe('TasksByMember', () => {
-  it('lists the tasks of each member after any sequence of patches', () => {
+  it('lists the tasks of each member after any sequence of patches', async () => {
     const change = fc.record({
       member: fc.nat({ max: 4 }),
       tasks: fc.uniqueArray(fc.nat({ max: 99 }), { maxLength: 60 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
         const lists = newLists(5);
         const members: MemberTasks[] = Array.from({ length: 5 }, () => NO_MEMBER_TASKS);

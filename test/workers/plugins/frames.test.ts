@@ -3,9 +3,9 @@ import { encodeFrame, FrameReader } from '../../../workers/plugins/frames.ts';
 import { fc } from '../../support/fast-check.ts';
 
 describe('FrameReader', () => {
-  it('reassembles frames from arbitrary chunks', () => {
+  it('reassembles frames from arbitrary chunks', async () => {
     const frames = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(frames, fc.array(fc.nat({ max: 9 })), (sent, cuts) => {
         const stream = Buffer.concat(sent.map((frame) => encodeFrame(frame)));
         const reader = new FrameReader(20);

@@ -74,6 +74,6 @@ describe('the syntax of patterns', () => {
       const plain = matches(PortableRe2, pattern, NAMES) ?? matches(native, pattern, NAMES);
       if (plain) expect(matches(withNative, pattern, NAMES), pattern).to.deep.equal(plain);
     });
-    fc.assert(property, { numRuns: times(300) });
+    await fc.assert(property, { numRuns: times(300) });
   });
 });

@@ -64,7 +64,7 @@ describe('PatternPool', () => {
     const unlimited = new PatternPool({ matchesMax: WORDS.length });
     try {
       await fc.assert(
-        fc.asyncProperty(expressions, async (expression) => {
+        fc.property(expressions, async (expression) => {
           const expected = WORDS.filter((word) => matchEnds(expression, word, 0).has(word.length));
           const pattern = formatPattern(expression);
           expect(await unlimited.match([pattern], WORDS.join('\n')), pattern).to.deep.equal({

@@ -34,7 +34,7 @@ describe('PortableRe2', () => {
       }));
       expect(actual).to.deep.equal(expected);
     });
-    fc.assert(property, { numRuns: times(200) });
+    await fc.assert(property, { numRuns: times(200) });
   });
 
   it('rejects a pattern that expands too far, but not patterns that do so only together', () => {

@@ -28,7 +28,7 @@ const PROBLEM = assignmentProblem({
 const TASKS = 3;
 
 describe('applyPlacement()', () => {
-  it('accepts exactly the valid placements when followed by findViolation() (H1 to H5)', () => {
+  it('accepts exactly the valid placements when followed by findViolation() (H1 to H5)', async () => {
     const { workspace } = encodeProblem(PROBLEM, buffers);
     const process = (member: number | undefined) => (member === 2 ? 1 : 0);
     const isMember = (member: number | undefined) => member === 0 || member === 1 || member === 2;
@@ -44,7 +44,7 @@ describe('applyPlacement()', () => {
     const members = fc.constantFrom(0, 1, 2);
     const likely = fc.tuple(members, members, fc.constant(-1));
     let validCount = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(fc.tuple(wild, wild), fc.tuple(three(members), likely)),
         ([active, standby]) => {
@@ -63,7 +63,7 @@ describe('applyPlacement()', () => {
 });
 
 describe('custom assignor response decoding', () => {
-  it('round-trips every kind of response', () => {
+  it('round-trips every kind of response', async () => {
     const ints = fc.int32Array({ minLength: TASKS, maxLength: TASKS });
     const responses: fc.Arbitrary<ModuleResponse> = fc.oneof(
       fc.constant({ kind: 'ready' as const }),
@@ -77,7 +77,7 @@ describe('custom assignor response decoding', () => {
         text: fc.stringMatching(/^[!-~é]{0,20}$/),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(responses, (response) => {
         expect(
           decodeModuleResponse(Buffer.concat(encodeModuleResponse(response)), TASKS),
@@ -86,9 +86,9 @@ describe('custom assignor response decoding', () => {
     );
   });
 
-  it('does not throw on arbitrary bytes', () => {
+  it('does not throw on arbitrary bytes', async () => {
     const frames = fc.tuple(fc.nat({ max: 3 }), fc.uint8Array({ maxLength: 40 }));
-    fc.assert(
+    await fc.assert(
       fc.property(frames, fc.nat({ max: 9 }), ([kind, bytes], tasks) => {
         const response = decodeModuleResponse(Buffer.from([kind, ...bytes]), tasks);
         const kinds = [undefined, 'ready', 'placed', 'fault'];

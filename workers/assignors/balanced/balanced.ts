@@ -75,7 +75,7 @@ function placeStandbys(run: RunContext): void {
     );
     forEachTask(workspace, 'stateful', (task) => {
       markHolders(workspace, task);
-      for (let key = 0; key < size.tagKeys && at(standbyCount, task) < size.standbysPerTask; ) {
+      for (let key = 0; key < size.tagKeys && at(standbyCount, task) < size.standbysPerTask;) {
         const holderCount = listHolders(workspace, task);
         const pass = {
           workspace,

@@ -27,7 +27,7 @@ export function levelStandbys(run: RunContext): void {
   // other process would not either.
   const lightest = findLightestReceiver(run);
   if (lightest === -1) return;
-  for (let changed = true; changed; ) {
+  for (let changed = true; changed;) {
     const donors = filterProcesses(workspace, (p) => improvesBalance(workspace, p, lightest));
     if (donors.length === 0) return;
     listStandbysByProcess(workspace);

@@ -73,7 +73,7 @@ function placeForRacks(run: RunContext): number {
       const task = at(worklist, i);
       markHolders(workspace, task);
       const before = at(standbyCount, task);
-      for (let key = 0; key < size.tagKeys; ) {
+      for (let key = 0; key < size.tagKeys;) {
         if (at(standbyCount, task) === size.standbysPerTask) break;
         const holderCount = listHolders(workspace, task);
         const { limit } = totalQuota;

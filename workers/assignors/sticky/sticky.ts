@@ -70,7 +70,7 @@ function placeOnLeastLoaded(run: RunContext, kind: TaskKind, unplacedCount: numb
   const processes = leastLoadedProcesses(run, kind);
   // Each round lists the currently least loaded processes. If all members are stale, there are no
   // such processes and the tasks stay unassigned.
-  for (let next = 0; next < unplacedCount && processes.nextRound(0); ) {
+  for (let next = 0; next < unplacedCount && processes.nextRound(0);) {
     next = placeRound(run, kind, processes, { next, unplacedCount });
   }
 }

@@ -107,7 +107,7 @@ export function generateLanes(chance: Chance): readonly Lane[] {
 
 function generateLane(chance: Chance, pick: (index: number) => EventKind, gapMsMax: number): Lane {
   const lane: OverlappingEvent[] = [];
-  for (let plannedMs = 0; plannedMs < LANE_MS; ) {
+  for (let plannedMs = 0; plannedMs < LANE_MS;) {
     const drawn = pick(lane.length);
     const aim = chance.percent(AIMED_PERCENT[drawn.part]) ? generateAim(chance) : undefined;
     const kind = aim === undefined ? drawn : aimedKind(drawn);

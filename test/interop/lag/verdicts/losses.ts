@@ -62,7 +62,7 @@ async function lastsAnHour(run: VerdictRun, deletedAtMs: number): Promise<void> 
   const repairedAtMs = Date.now();
   // Each step of the clock would end the sessions of a running application.
   await run.app.close('a');
-  for (let shiftMs = 0; Date.now() + shiftMs < repairedAtMs + WARNING_LASTS_MS; ) {
+  for (let shiftMs = 0; Date.now() + shiftMs < repairedAtMs + WARNING_LASTS_MS;) {
     await run.environment.passTenMinutes();
     shiftMs += TEN_MINUTES_MS;
     await sleep(POLL_MS);

@@ -180,7 +180,7 @@ describe('parseAcls()', () => {
     expect(rule?.host).to.equal(clientHost('fe80::1%eth0'));
   });
 
-  it('keeps any quoted name, and never skips a damaged rule', () => {
+  it('keeps any quoted name, and never skips a damaged rule', async () => {
     const property = fc.property(
       fc.string({ minLength: 1 }),
       fc.integer({ min: 1, max: 40 }),
@@ -194,6 +194,6 @@ describe('parseAcls()', () => {
         }
       },
     );
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

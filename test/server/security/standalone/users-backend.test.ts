@@ -102,7 +102,7 @@ describe('UsersBackend', () => {
       'AAAA',
       '\n',
     );
-    const property = fc.asyncProperty(fc.string({ unit }), async (text) => {
+    const property = fc.property(fc.string({ unit }), async (text) => {
       expect(await (await begin('PLAIN'))(text)).to.include({ kind: 'failed' });
       expect(await (await begin(MECHANISM))(`n,,n=${text}`)).not.to.include({
         kind: 'authenticated',
@@ -114,7 +114,7 @@ describe('UsersBackend', () => {
     await fc.assert(property, { numRuns: 200 });
   });
 
-  it('rejects a damaged users file without quoting it', () => {
+  it('rejects a damaged users file without quoting it', async () => {
     const message = /^line 1: expected a user name and salted credentials\. [\w "]+\.$/;
     const property = fc.property(
       fc.integer({ min: USER.length + 1, max: line.length }),
@@ -123,7 +123,7 @@ describe('UsersBackend', () => {
         expect(() => parseUsers(`${line.slice(0, position)}!${text}`)).to.throw(message);
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
     expect(() => parseUsers(line.slice(0, -8))).to.throw(message);
     expect(() => parseUsers(line.replace('8192', '99999999'))).to.throw(message);
     expect(() => parseUsers(`${line}\n${line}`)).to.throw(

@@ -19,8 +19,8 @@ const step = fc.record({
 });
 
 describe('LeastLoaded', () => {
-  it('matches a linear scan while items are incremented and dropped', () => {
-    fc.assert(
+  it('matches a linear scan while items are incremented and dropped', async () => {
+    await fc.assert(
       fc.property(
         fc.array(item, { minLength: 8, maxLength: 8 }),
         fc.array(step, { maxLength: 40 }),

@@ -6,8 +6,8 @@ import { assignmentMember, assignmentProblem } from '../../../support/assignors/
 import { fc } from '../../../support/fast-check.ts';
 
 describe('ProcessMembers', () => {
-  it('matches a linear scan while task counts increase', () => {
-    fc.assert(
+  it('matches a linear scan while task counts increase', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ process: fc.nat({ max: 2 }), count: fc.nat({ max: 6 }) }), {
           minLength: 1,

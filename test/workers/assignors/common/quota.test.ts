@@ -3,18 +3,18 @@ import { Quota } from '../../../../workers/assignors/common/quota.ts';
 import { fc } from '../../../support/fast-check.ts';
 
 describe('Quota', () => {
-  it('divides tasks evenly regardless of the order in which members receive them', () => {
-    fc.assert(
+  it('divides tasks evenly regardless of the order in which members receive them', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 6 }),
         fc.nat({ max: 20 }),
-        fc.infiniteStream(fc.nat()),
+        fc.iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY }),
         (memberCount, taskCount, choices) => {
           const quota = new Quota(taskCount, memberCount);
           const counts: number[] = Array(memberCount).fill(0);
           for (let left = taskCount; left > 0; left--) {
             const open = [...counts.keys()].filter((m) => (counts[m] ?? 0) < quota.limit);
-            const member = open[choices.next().value % open.length] as number;
+            const member = open[Number(choices.next().value) % open.length] as number;
             const count = (counts[member] ?? 0) + 1;
             counts[member] = count;
             quota.recordCount(count);
