@@ -1,5 +1,6 @@
 /** The names, bounds and definitions of the `streams.*` group configs. */
 
+import { quoteForShell } from '../lib/quote-for-shell.ts';
 import { SILENCEABLE_CAUSES } from '../model/settings.ts';
 import {
   type Bounds,
@@ -35,6 +36,15 @@ export const SILENCED_CAUSES = 'streams.diagnosis.silenced.causes';
 const LOAD_WINDOW_MS_MIN = 10_000;
 /** A live client can be silent for almost this long, for example while it reconnects. */
 const TAKEOVER_TIMEOUT_MS_MIN = 4_000;
+
+/** Returns the advice that replaces a short session timeout, which a streams group cannot have. */
+export function takeoverAdvice(groupId: string, sessionTimeoutMs: number): string {
+  const timeoutMs = Math.max(sessionTimeoutMs, TAKEOVER_TIMEOUT_MS_MIN);
+  return (
+    'To resume sooner after a failure, read the risks in docs/failures.md, and run: ' +
+    `headgate groups config ${quoteForShell(groupId)} --set ${TAKEOVER_TIMEOUT}=${timeoutMs} --set ${STANDBY_REQUIRED}=false`
+  );
+}
 
 export type NumericGroupConfig =
   | typeof SESSION_TIMEOUT

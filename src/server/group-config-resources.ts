@@ -1,10 +1,12 @@
 import type { MemoryBudget } from '../../actors/memory-budget.ts';
-import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
+import { type BrokerGroupSettings, parseInteger } from '../../machines/config/group-config.ts';
 import {
+  type ConfigViolation,
   describeGroupConfigs,
   groupConfigs,
   validateGroupConfigs,
 } from '../../machines/config/group-configs.ts';
+import { SESSION_TIMEOUT, takeoverAdvice } from '../../machines/config/streams-group-configs.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { alterOverrides } from './alter-overrides.ts';
@@ -36,6 +38,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
   const { overrides, broker, brokerSynonyms, behaviour, memory } = dependencies;
 
   function validate(
+    groupId: string,
     proposed: ReadonlyMap<string, string>,
     changes: ReadonlyMap<string, string | null>,
   ): Outcome | undefined {
@@ -46,7 +49,18 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
         ? `${key} is "${actual}", expected ${expected}`
         : unknownConfigMessage(key),
     );
-    return { error: 'INVALID_CONFIG', message: `Cannot alter configs: ${messages.join('; ')}` };
+    const sentences = [
+      `Cannot alter configs: ${messages.join('; ')}`,
+      ...violations.flatMap((violation) => adviceFor(groupId, violation)),
+    ];
+    return { error: 'INVALID_CONFIG', message: sentences.join('. ') };
+  }
+
+  function adviceFor(groupId: string, { key, actual }: ConfigViolation): readonly string[] {
+    const { allowsTakeovers, sessionTimeoutMsMin } = broker();
+    const timeoutMs = Number(parseInteger(actual));
+    const isShortSession = key === SESSION_TIMEOUT && timeoutMs < sessionTimeoutMsMin;
+    return isShortSession && allowsTakeovers ? [takeoverAdvice(groupId, timeoutMs)] : [];
   }
 
   function validateSize(
@@ -73,7 +87,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
         name,
         changes,
         validateOnly,
-        validate: (proposed) => validate(proposed, changes) ?? validateSize(name, proposed),
+        validate: (proposed) => validate(name, proposed, changes) ?? validateSize(name, proposed),
       }),
     overridden: () => overrides.names('group'),
   };

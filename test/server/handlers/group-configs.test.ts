@@ -15,6 +15,11 @@ const SOURCES = { group: 8, byDefault: 5 };
 const TYPES = { boolean: 1, string: 2, int: 3, long: 5, list: 7 };
 const INT_MAX = '2147483647';
 const LONG_MAX = '9223372036854775807';
+const SESSION_TIMEOUT = 'streams.session.timeout.ms';
+
+const takeoverAdvice = (timeoutMs: string) =>
+  '. To resume sooner after a failure, read the risks in docs/failures.md, and run: headgate groups config g ' +
+  `--set streams.takeover.timeout.ms=${timeoutMs} --set streams.takeover.standby.required=false`;
 
 type Row = {
   readonly type: keyof typeof TYPES;
@@ -233,7 +238,8 @@ describe('group configs', () => {
     it(`${name}: rejects invalid values with INVALID_CONFIG and stores nothing`, async () => {
       const dependencies = await standaloneDependencies();
       for (const value of row.bad) {
-        const text = `Cannot alter configs: ${name} is "${value}", expected ${row.allowed}`;
+        const isShortSession = name === SESSION_TIMEOUT && value === '44999';
+        const text = `Cannot alter configs: ${name} is "${value}", expected ${row.allowed}${isShortSession ? takeoverAdvice(value) : ''}`;
         expect(await alter(dependencies, name, value), value).to.deep.equal([
           [INVALID_CONFIG, text],
         ]);
@@ -241,6 +247,19 @@ describe('group configs', () => {
       expect(dependencies.configs.group.overridden()).to.deep.equal([]);
     });
   }
+
+  it('advise a valid takeover timeout for a short session, unless the profile has no takeovers', async () => {
+    const text = `Cannot alter configs: ${SESSION_TIMEOUT} is "1000", expected a whole number from 45000 to 60000`;
+    const dependencies = await standaloneDependencies();
+    expect(await alter(dependencies, SESSION_TIMEOUT, '1000')).to.deep.equal([
+      [INVALID_CONFIG, text + takeoverAdvice('4000')],
+    ]);
+    expect(await alter(dependencies, 'streams.takeover.timeout.ms', '4000')).to.deep.equal([
+      [0, null],
+    ]);
+    const likeKafka = await standaloneDependencies({}, { profile: 'kafka' });
+    expect(await alter(likeKafka, SESSION_TIMEOUT, '1000')).to.deep.equal([[INVALID_CONFIG, text]]);
+  });
 
   it('reject an unknown name with INVALID_CONFIG and suggest the intended one', async () => {
     const dependencies = await standaloneDependencies();
