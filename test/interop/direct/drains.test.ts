@@ -4,7 +4,13 @@ import { ALL_REMAIN, BLOCKED_UPDATER, DRAINS_WITH_RELEASE, LONG_DRAINS } from '.
 import { EXITS } from './exit-during-drain.ts';
 import { REFUSED_DRAINS, SEVERAL_APPLICATIONS } from './last-process.ts';
 import { MICRONAUT_DRAIN } from './micronaut-scenario.ts';
-import { OTHER_HOOKS, OUTAGES, SLOW_THREADS, STUCK_THREADS } from './recipe-scenarios.ts';
+import {
+  NO_DRAIN_SECONDS,
+  OTHER_HOOKS,
+  OUTAGES,
+  SLOW_THREADS,
+  STUCK_THREADS,
+} from './recipe-scenarios.ts';
 import { defineScenarios } from './scenarios.ts';
 import { NEXT_KAFKA, SPRING_DRAINS } from './spring-scenario.ts';
 import { useCluster } from './use-cluster.ts';
@@ -16,6 +22,8 @@ extendedSuite('an application that drains itself', () => {
 
   describe('beside other shutdown hooks', () =>
     defineScenarios([OTHER_HOOKS, ...SPRING_DRAINS, MICRONAUT_DRAIN], () => cluster()));
+
+  describe('without a timeout', () => defineScenarios([NO_DRAIN_SECONDS], () => cluster()));
 
   describe('with a later Kafka release', () => defineScenarios([NEXT_KAFKA], () => cluster()));
 

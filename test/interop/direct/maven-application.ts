@@ -58,7 +58,7 @@ export class MavenApplication {
   readonly child: ChildProcessWithoutNullStreams;
   #hasExited = false;
 
-  constructor(args: readonly string[], variables: Readonly<Record<string, string>> = {}) {
+  constructor(args: readonly string[], variables: NodeJS.ProcessEnv = {}) {
     const env = { ...process.env, DRAIN_SECONDS: '540', ...variables };
     this.child = spawn('java', args, { env }).on('close', () => {
       this.#hasExited = true;

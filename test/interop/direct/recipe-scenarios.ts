@@ -124,6 +124,29 @@ export const OTHER_HOOKS = recipe(
   },
 );
 
+export const NO_DRAIN_SECONDS: Scenario = {
+  id: 'recipe-unset',
+  title: 'exits at startup without DRAIN_SECONDS, and names that variable',
+  options: {},
+  async run(app, gateway) {
+    const jvmOptions = await buildApplication(app.cluster, 'recipe/Recipe.java');
+    const properties = [
+      `application.id=${app.id}`,
+      `state.dir=${join(app.cluster.folder, app.id)}`,
+      `bootstrap.servers=${app.cluster.brokers}`,
+      `headgate.bootstrap.servers=${gateway.bootstrap}`,
+    ];
+    const a = new MavenApplication([...jvmOptions, 'Recipe', '{"shape":"keyed"}'], {
+      STREAMS_PROPERTIES: properties.join('\n'),
+      DRAIN_SECONDS: undefined,
+    });
+    await a.during(async () => {
+      expect(await a.exitCode()).to.equal(1);
+      expect(a.log).to.contain('Set DRAIN_SECONDS');
+    });
+  },
+};
+
 const PUNCTUATION = recipe(
   {
     id: 'recipe-punctuation',

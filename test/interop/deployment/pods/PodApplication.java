@@ -55,8 +55,8 @@ public class PodApplication {
         });
         server.start();
 
-        Duration drainTimeout = Duration.ofSeconds(Long.parseLong(System.getenv().getOrDefault("DRAIN_SECONDS", "20")));
-        Headgate.drainOnSigterm(drainTimeout);
+        String drainSeconds = Objects.requireNonNull(System.getenv("DRAIN_SECONDS"), "Set DRAIN_SECONDS to the longest drain, such as 540");
+        Headgate.drainOnSigterm(Duration.ofSeconds(Long.parseLong(drainSeconds)));
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             System.out.println("{\"type\":\"stop\",\"activeTasks\":" + activeTasks + "}");
             streams.close(Duration.ofSeconds(20));

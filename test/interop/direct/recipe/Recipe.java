@@ -5,6 +5,7 @@ import io.headgate.streams.Headgate;
 import java.io.StringReader;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Properties;
 import java.util.Scanner;
 import java.util.concurrent.ExecutorService;
