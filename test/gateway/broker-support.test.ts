@@ -139,6 +139,7 @@ describe('A gateway in front of old brokers', () => {
       : `does not forward ${name} version ${version} for a streams group with members`;
     it(title, async () => {
       const client = await join();
+      const earlier = receivedVersions(name);
       cluster.broker(1).onFrame(apis[name].key, ({ correlationId }) => {
         const response = Buffer.from('0000000600000000cafe', 'hex');
         response.writeInt32BE(correlationId, 4);
@@ -149,7 +150,7 @@ describe('A gateway in front of old brokers', () => {
       client.write(frame);
       const responses = (await client.take(1)).map((response) => response.toString('hex'));
       expect(responses).to.deep.equal(isForwarded ? ['00000001cafe'] : []);
-      expect(receivedVersions(name)).to.deep.equal(isForwarded ? [version] : []);
+      expect(receivedVersions(name)).to.deep.equal(isForwarded ? [...earlier, version] : earlier);
     });
   }
 });

@@ -203,7 +203,7 @@ describe('groups of other types', () => {
         const joined = await member.join();
         expect([joined.errorCode, joined.memberEpoch]).to.deep.equal([0, 2]);
         expect(await listGroups(connection)).to.deep.equal(['g streams Stable']);
-        expect(upstream.protocolType).to.equal('streams-gateway');
+        expect(upstream.protocolType).to.equal('consumer');
         expect(await classicJoin(connection, 'g'), 'while the streams group has members').to.equal(
           23,
         );

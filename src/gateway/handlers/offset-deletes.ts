@@ -29,8 +29,7 @@ const LOADING = ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS;
 /**
  * Handles OffsetDelete. For a streams group, partitions that pass local validation are deleted
  * upstream. The gateway's own member (the placeholder) leaves the upstream group during the
- * request, because a broker refuses to delete offsets of a non-empty group whose protocol type is
- * not `consumer`.
+ * request, because a broker refuses to delete the offsets of a topic to which a member subscribes.
  */
 export function offsetDeleteHandler(deps: OffsetDeleteDependencies): Handler {
   const { forwarder, coordinator } = deps;

@@ -21,7 +21,6 @@ import {
 } from './blockers.ts';
 import { ClassicObserver, isDisconnected } from './classic-observer.ts';
 import { DirectCommits } from './direct-commits.ts';
-import { COMMIT_APIS } from './gated-requests.ts';
 import { HandBack } from './hand-back.ts';
 import {
   COMPLETED,
@@ -300,14 +299,13 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
 
   /** Starts the hand-backs that are due, and drops outdated state. */
   sweep(): void {
-    const { clock, settings, placeholders } = this.#deps;
+    const { clock, settings } = this.#deps;
     const nowMs = clock.monotonicMs();
     this.observer.sweep();
     this.#directCommits.sweep();
     for (const [groupId, { retryAtMs }] of this.#setbacks) {
       if (nowMs - retryAtMs > SETBACK_RETENTION_MS) this.#setbacks.delete(groupId);
     }
-    for (const groupId of placeholders.withOutdatedTopics()) this.#resubscribe(groupId);
     for (const [groupId, sinceMs] of this.#classicSinceMs) {
       const isDue = nowMs - sinceMs >= settings.group(groupId).sessionTimeoutMs;
       if (isDue && this.#isBackOffOver(groupId)) void this.handBack(groupId);
@@ -394,20 +392,6 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       run,
       removal.then(() => COMPLETED),
     );
-  }
-
-  /** Makes a `consumer` placeholder subscribe to the group's current topics. */
-  #resubscribe(groupId: string): void {
-    if (this.isMigrating(groupId)) return;
-    const run = new MigrationRun(groupId, this.#deps);
-    const work = this.gate.hold(groupId, async () => {
-      await this.gate.drain(groupId, COMMIT_APIS);
-      await run.placeholders.suspend(groupId);
-      run.placeholders.resume(groupId);
-      await run.placeholders.ensureJoined(groupId);
-      return COMPLETED;
-    });
-    this.#start(run, work);
   }
 
   #start(

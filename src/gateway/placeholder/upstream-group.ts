@@ -1,6 +1,7 @@
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import type { PlaceholderAssignment } from './assignment.ts';
 import { rejection } from './failure.ts';
 import { INSTANCE_ID_PREFIX, readPlaceholder } from './protocols.ts';
 
@@ -67,7 +68,10 @@ export type UpstreamMembership = {
   readonly protocolType: string;
   readonly protocolName: string;
   readonly placeholder:
-    | (UpstreamMember & { readonly isForeign: boolean; readonly topics: readonly string[] })
+    | (UpstreamMember & {
+        readonly isForeign: boolean;
+        readonly assignment?: PlaceholderAssignment | undefined;
+      })
     | undefined;
   /** The members other than the placeholder. */
   readonly members: readonly UpstreamMember[];
@@ -92,7 +96,7 @@ export async function describeMembership(
     groupState,
   } = existingGroup(groups) ?? {};
   const found = members.find(({ groupInstanceId }) => groupInstanceId === owner.instanceId);
-  const { storeId = '', topics = [] } = found ? readPlaceholder(protocolType, found) : {};
+  const { storeId = '', assignment } = found ? readPlaceholder(protocolType, found) : {};
   return {
     exists: groupState !== undefined,
     isStable: groupState === 'Stable',
@@ -100,7 +104,7 @@ export async function describeMembership(
     protocolName: protocolData,
     placeholder: found && {
       ...found,
-      topics,
+      assignment,
       isForeign: storeId !== '' && storeId !== owner.storeId,
     },
     members: members.filter((member) => member !== found),

@@ -11,7 +11,7 @@ import { waitFor } from '../../support/wait-for.ts';
 import { commitRequest, MEMBER, partitionErrors } from '../commits.ts';
 
 const IDENTITY = {
-  generationIdOrMemberEpoch: 1,
+  generationIdOrMemberEpoch: 2,
   memberId: 'member-1',
   groupInstanceId: 'headgate-shard-3',
 };

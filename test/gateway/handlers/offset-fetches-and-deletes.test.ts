@@ -37,7 +37,7 @@ describe('Gateway offset fetches and deletions', () => {
         groups: [groupRequest('g', { memberId: 'm', memberEpoch: 3 })],
       });
       expect(groups[0]?.topics[0]?.partitions[0]?.committedOffset).to.equal(5n);
-      const [sent] = cluster.broker(1).requests('OffsetFetch');
+      const sent = cluster.broker(1).requests('OffsetFetch').at(-1);
       expect(sent?.requireStable).to.equal(true);
       expect(sent?.groups[0]).to.deep.include({ groupId: 'g', memberId: null, memberEpoch: -1 });
     });
@@ -57,7 +57,7 @@ describe('Gateway offset fetches and deletions', () => {
       // A rejected fetch lists no partitions, since they would appear to have no offset.
       expect(groups[0]?.topics).to.deep.equal([]);
       expect(groups[1]?.topics[0]?.partitions[0]?.committedOffset).to.equal(8n);
-      const [sent] = cluster.broker(1).requests('OffsetFetch');
+      const sent = cluster.broker(1).requests('OffsetFetch').at(-1);
       expect(sent?.groups.map(({ groupId, memberId }) => [groupId, memberId])).to.deep.equal([
         ['foreign', 'x'],
       ]);
@@ -67,7 +67,7 @@ describe('Gateway offset fetches and deletions', () => {
       await client.call('OffsetFetch', 9, {
         groups: [groupRequest('foreign', { memberId: 'x', memberEpoch: 1 })],
       });
-      const [sent] = cluster.broker(1).requests('OffsetFetch');
+      const sent = cluster.broker(1).requests('OffsetFetch').at(-1);
       expect(sent?.groups[0]?.memberId).to.equal('x');
     });
 
@@ -130,11 +130,12 @@ describe('Gateway offset fetches and deletions', () => {
         },
       ]);
       expect([...offsets.keys()]).to.deep.equal(['in 0']);
-      await waitFor('the placeholder to join', () => cluster.group('g').members.length === 1);
+      await waitFor('the placeholder to join', () => running.gateway.placeholders().has('joined'));
       const steps = cluster.broker(1).received.map(({ name }) => name);
+      const join = ['JoinGroup', 'JoinGroup'];
       expect(
         steps.filter((name) => /^(JoinGroup|LeaveGroup|OffsetDelete)$/.test(name)),
-      ).to.deep.equal(['JoinGroup', 'LeaveGroup', 'OffsetDelete', 'JoinGroup']);
+      ).to.deep.equal([...join, 'LeaveGroup', 'OffsetDelete', ...join]);
     });
 
     it("returns a retriable error instead of removing another gateway's placeholder", async () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
-import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
+import { GatewayFixture, placeholderJoins } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
@@ -31,7 +31,7 @@ describe('Placeholder lifecycle', () => {
     );
     expect(cluster.broker(1).requests('Heartbeat')[0]).to.deep.equal({
       groupId: 'g',
-      generationId: 1,
+      generationId: 2,
       memberId: 'member-1',
       groupInstanceId: fixture.instanceId,
     });
@@ -95,7 +95,7 @@ describe('Placeholder lifecycle', () => {
     expect(
       (await fixture.heartbeat({ ...fixture.join, memberEpoch: 2, topology: null })).errorCode,
     ).to.equal(ERROR_CODES.NOT_COORDINATOR);
-    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
+    expect(placeholderJoins(cluster)).to.have.length(1);
     expect(running.gateway.placeholders()).to.deep.equal(new Map([['fenced', 1]]));
   });
 
@@ -126,7 +126,7 @@ describe('Placeholder lifecycle', () => {
         ERROR_CODES.NONE,
       );
     }
-    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(4);
+    expect(placeholderJoins(cluster)).to.have.length(4);
   });
 
   it('leaves when the group is empty, and joins again with its next member', async () => {

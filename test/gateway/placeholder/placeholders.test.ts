@@ -4,10 +4,11 @@ import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import type { BrokerRequester } from '../../../src/upstream/client.ts';
 import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { apis } from '../../../src/wire/apis.ts';
+import { encodeConsumerSubscription } from '../../../src/wire/classic-streams/consumer-protocol.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
 import { versionsWithoutStreams } from '../../support/fake-kafka/fake-broker.ts';
 import type { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
-import { GatewayFixture } from '../../support/gateway/gateway-fixture.ts';
+import { GatewayFixture, placeholderJoins } from '../../support/gateway/gateway-fixture.ts';
 import type { RunningGateway } from '../../support/gateway/open-gateway.ts';
 import type { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
@@ -26,22 +27,20 @@ describe('Placeholders', () => {
 
   afterEach(() => fixture.stop());
 
-  it('joins before the first member, with protocol type streams-gateway', async () => {
+  it('joins before the first member, as a consumer with a protocol of its own', async () => {
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
-    const [request] = cluster.broker(1).requests('JoinGroup');
+    const request = cluster.broker(1).requests('JoinGroup').at(-1);
+    const metadata = encodeConsumerSubscription({ consumerVersion: 0, topics: [] });
     expect({ ...request, reason: null }).to.deep.equal({
       groupId: 'g',
       sessionTimeoutMs: 1_800_000,
       rebalanceTimeoutMs: 20_000,
-      memberId: '',
+      memberId: 'member-1',
       groupInstanceId: fixture.instanceId,
-      protocolType: 'streams-gateway',
-      protocols: [{ name: 'placeholder', metadata: Buffer.from('store') }],
+      protocolType: 'consumer',
+      protocols: [{ name: 'placeholder', metadata }],
       reason: null,
     });
-    expect(cluster.broker(1).requests('SyncGroup')[0]?.assignments).to.deep.equal([
-      { memberId: 'member-1', assignment: Buffer.alloc(0) },
-    ]);
     expect(running.groups.heartbeats).to.deep.equal([{ groupId: 'g', memberEpoch: 0 }]);
   });
 
@@ -56,7 +55,7 @@ describe('Placeholders', () => {
       ERROR_CODES.NONE,
       ERROR_CODES.NONE,
     ]);
-    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
+    expect(placeholderJoins(cluster)).to.have.length(1);
   });
 
   it('returns GROUP_ID_NOT_FOUND if a non-empty classic group uses the id (JOIN-3)', async () => {
@@ -103,6 +102,7 @@ describe('Placeholders', () => {
       versions: { ranges: new Map([[apis.JoinGroup.key, { min: 0, max: 9 }]]) },
       request: async (name: string) => {
         if (name === 'DescribeGroups') return { groups: [{ errorCode: 0, members: [] }] };
+        if (name === 'OffsetFetch') return { errorCode: 0, topics: [] };
         if (name === 'JoinGroup') joinedAtMs.push(clock.monotonicMs() - startMs);
         return { errorCode: code, generationId: 1, memberId: 'p', leader: 'p', members: [] };
       },
@@ -134,6 +134,7 @@ describe('Placeholders', () => {
     let joins = 0;
     const request = async (name: string) => {
       if (name === 'DescribeGroups') return { groups: [{ errorCode: 0, members: [] }] };
+      if (name === 'OffsetFetch') return { errorCode: 0, topics: [] };
       if (name === 'JoinGroup' && ++joins === 1) throw new UpstreamError('timeout', 'No response');
       const memberId = `p${joins}`;
       return { errorCode: 0, generationId: 1, memberId, leader: memberId, members: [] };
@@ -157,8 +158,8 @@ describe('Placeholders', () => {
 
   it('runs up to 128 joins concurrently', async () => {
     const pending: (() => void)[] = [];
-    cluster.broker(1).on('JoinGroup', async () => {
-      await new Promise<void>((resolve) => pending.push(resolve));
+    cluster.broker(1).on('JoinGroup', async ({ memberId }) => {
+      if (memberId === '') await new Promise<void>((resolve) => pending.push(resolve));
       return { generationId: 1, memberId: 'p', leader: 'p', protocolName: 'placeholder' };
     });
     cluster.broker(1).on('SyncGroup', () => ({}));
@@ -219,18 +220,12 @@ describe('Placeholders', () => {
     expect((await response).errorCode).to.equal(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS);
     release();
     expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
-    expect(cluster.broker(1).requests('JoinGroup')).to.have.length(1);
+    expect(placeholderJoins(cluster)).to.have.length(1);
   });
 
   it('does not let later requests on a connection overtake a deferred join', async () => {
-    let release = (): void => undefined;
-    cluster.broker(1).on(
-      'SyncGroup',
-      () =>
-        new Promise((resolve) => {
-          release = () => resolve({});
-        }),
-    );
+    const { promise, resolve: release } = Promise.withResolvers<void>();
+    cluster.broker(1).on('SyncGroup', () => promise.then(() => ({})));
     const client = await running.client(1);
     client.write(
       Buffer.concat([

@@ -55,3 +55,11 @@ export class GatewayFixture {
     await this.cluster.stop();
   }
 }
+
+/** Returns the JoinGroup requests that add or replace a member, without their follow-ups. */
+export function placeholderJoins(cluster: FakeCluster) {
+  return cluster
+    .broker(1)
+    .requests('JoinGroup')
+    .filter(({ memberId }) => memberId === '');
+}
