@@ -59,6 +59,9 @@ const STATES_SINCE = 4;
 const INSTANCE_IDS_SINCE = 4;
 const DELETED_CODES: readonly number[] = [ERROR_CODES.NONE, ERROR_CODES.GROUP_ID_NOT_FOUND];
 
+const isClassic = ({ groupType }: Listing['groups'][number]): boolean =>
+  groupType.toLowerCase() === CLASSIC_TYPE;
+
 /**
  * Handles the APIs that list, describe and delete groups. Streams groups are handled locally and
  * other groups upstream, and the results are merged.
@@ -96,30 +99,38 @@ export class GroupAdminHandlers {
     return error !== 'NONE' || state !== undefined;
   }
 
-  /**
-   * An application that connects to the brokers directly can run as a classic group under an empty
-   * streams group's id. The cluster then describes it, so that tools do not take it for stopped.
-   *
-   * The check is one request on the client's own connection. A request per group could fill
-   * Headgate's shared connections, which running groups depend on.
-   */
   private async areDescribedLocally(
     ids: readonly string[],
     request: IncomingRequest,
   ): Promise<readonly boolean[]> {
-    const { coordinator, forwarder } = this.deps;
-    const found = await Promise.all(ids.map((id) => coordinator().streamsGroup(id)));
-    const mayRunUpstream = new Set(ids.filter((_, index) => found[index]?.state === 'Empty'));
-    if (mayRunUpstream.size > 0) {
-      const body = { groups: [...mayRunUpstream] };
-      const version = Math.max(request.apiVersion, INSTANCE_IDS_SINCE);
-      const { groups } = await forwarder.request(request, 'DescribeGroups', body, version);
-      for (const { groupId } of groups.filter(hasNoApplication)) mayRunUpstream.delete(groupId);
-    }
+    const found = await Promise.all(ids.map((id) => this.deps.coordinator().streamsGroup(id)));
+    const emptyIds = ids.filter((_, index) => found[index]?.state === 'Empty');
+    const running = await this.runningUpstream(emptyIds, request, request.apiVersion);
     return found.map(
       ({ error, state }, index) =>
-        error !== 'NONE' || (state !== undefined && !mayRunUpstream.has(ids[index] ?? '')),
+        error !== 'NONE' || (state !== undefined && !running.has(ids[index] ?? '')),
     );
+  }
+
+  /**
+   * Returns the ids of those empty streams groups under which a classic application may be running on
+   * the brokers. The cluster describes and lists them, so that tools do not take them for stopped.
+   *
+   * The check is one request on the client's own connection. A request per group could fill
+   * Headgate's shared connections, which running groups depend on.
+   */
+  private async runningUpstream(
+    emptyIds: readonly string[],
+    request: IncomingRequest,
+    describeVersion = INSTANCE_IDS_SINCE,
+  ): Promise<ReadonlySet<string>> {
+    const running = new Set(emptyIds);
+    if (running.size === 0) return running;
+    const body = { groups: [...running] };
+    const version = Math.max(describeVersion, INSTANCE_IDS_SINCE);
+    const { groups } = await this.deps.forwarder.request(request, 'DescribeGroups', body, version);
+    for (const { groupId } of groups.filter(hasNoApplication)) running.delete(groupId);
+    return running;
   }
 
   private splitRoute<
@@ -177,9 +188,9 @@ export class GroupAdminHandlers {
   }
 
   /**
-   * Merges the local and upstream group lists. The upstream classic groups that hold the offsets of
-   * streams groups are always hidden. A running group of another type belongs to an application that
-   * connects to the brokers directly, so it is listed beside the streams group with the same id.
+   * Merges the local and upstream group lists. An upstream group that only holds the offsets of a
+   * streams group is hidden. One with members of its own belongs to an application that connects to
+   * the brokers directly, so it is listed beside the streams group with the same id.
    */
   private async listGroups(
     request: IncomingRequest,
@@ -190,12 +201,21 @@ export class GroupAdminHandlers {
       this.listStreamsGroups(request, body, pendingUpstream),
       pendingUpstream,
     ]);
-    const streams = new Set(this.deps.coordinator().groupIds());
-    const otherGroups = upstreamResponse.groups.filter(
-      ({ groupId, groupType, groupState }) =>
-        !streams.has(groupId) ||
-        (groupType.toLowerCase() !== CLASSIC_TYPE && groupState !== 'Empty'),
+    const coordinator = this.deps.coordinator();
+    const streams = new Set(coordinator.groupIds());
+    const occupied = upstreamResponse.groups.filter(
+      ({ groupId, groupState }) => streams.has(groupId) && groupState !== 'Empty',
     );
+    const emptyIds = occupied
+      .filter(
+        (group) => isClassic(group) && coordinator.view(group.groupId)?.group.state === 'Empty',
+      )
+      .map(({ groupId }) => groupId);
+    const running = await this.runningUpstream(emptyIds, request);
+    const otherGroups = [
+      ...upstreamResponse.groups.filter(({ groupId }) => !streams.has(groupId)),
+      ...occupied.filter((group) => !isClassic(group) || running.has(group.groupId)),
+    ];
     return {
       errorCode:
         localResponse.errorCode === ERROR_CODES.NONE

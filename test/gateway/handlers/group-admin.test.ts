@@ -62,6 +62,22 @@ describe('Gateway group and topic administration', () => {
       expect(await listGroups(client, 0)).to.deep.equal(['g streams', 'other consumer']);
     });
 
+    it('lists a classic application that runs under the id of an empty streams group', async () => {
+      await createGroups();
+      running.groups.states.set('g', 'Empty');
+      expect(await listGroups(client, 5), 'beside a placeholder').to.not.include('g consumer');
+      cluster.group('g').setMember({ memberId: 'classic' });
+      for (const version of [0, 5])
+        expect(await listGroups(client, version)).to.deep.equal([
+          'g consumer',
+          'g streams',
+          'other consumer',
+        ]);
+      cluster.group('g').expireSessions();
+      for (const version of [0, 5])
+        expect(await listGroups(client, version)).to.deep.equal(['g streams', 'other consumer']);
+    });
+
     it('lists streams groups on only one broker', async () => {
       await restart(2);
       await createGroups();
