@@ -4,10 +4,8 @@ import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { hasMissedHeartbeat } from '../../../machines/model/timing.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
-import { ERROR_CODES } from '../../wire/errors.ts';
-import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
-import { describeMembership } from '../placeholder/upstream-group.ts';
+import { describeMembership, readOffsetSum } from '../placeholder/upstream-group.ts';
 import type { IdentityLoans } from './identity-loans.ts';
 
 export type CutOffGroupsDependencies = {
@@ -27,7 +25,15 @@ type Watch = {
   offsetSum?: bigint | undefined;
   /** Whether the sessions have been extended because the group seems to be running. */
   isCutOff: boolean;
+  /** When an inherited placeholder is next looked up, even if the members are heard. */
+  placeholderDueAtMs: number;
 };
+
+/**
+ * An inherited placeholder sends no heartbeats. This gateway must still notice its replacement while
+ * the deployment that has replaced it withholds the tasks.
+ */
+const PLACEHOLDER_CHECK_MS = 25_000;
 
 /**
  * Keeps the borrowers of a group that is cut off as a whole, as when a load balancer fails. They
@@ -67,7 +73,12 @@ export class CutOffGroups implements ShardWatcher {
 
   #watch(groupId: string): void {
     const heardAtMs = this.#deps.clock.monotonicMs();
-    const watch: Watch = { heardAtMs, cancelTimer: () => {}, isCutOff: false };
+    const watch: Watch = {
+      heardAtMs,
+      cancelTimer: () => {},
+      isCutOff: false,
+      placeholderDueAtMs: heardAtMs,
+    };
     this.#watches.set(groupId, watch);
     this.#schedule(groupId, watch);
   }
@@ -81,8 +92,14 @@ export class CutOffGroups implements ShardWatcher {
         return;
       }
       this.#schedule(groupId, watch);
-      if (hasMissedHeartbeat(clock.monotonicMs() - watch.heardAtMs, { heartbeatIntervalMs }))
-        void this.#check(groupId, watch, heartbeatIntervalMs);
+      const nowMs = clock.monotonicMs();
+      const isSilent = hasMissedHeartbeat(nowMs - watch.heardAtMs, { heartbeatIntervalMs });
+      if (loans.isInherited(groupId) && (isSilent || nowMs >= watch.placeholderDueAtMs)) {
+        watch.placeholderDueAtMs = nowMs + PLACEHOLDER_CHECK_MS;
+        // A failed check is repeated when the next one is due.
+        this.#checkPlaceholder(groupId).catch(() => {});
+      }
+      if (isSilent) void this.#check(groupId, watch, heartbeatIntervalMs);
     });
   }
 
@@ -92,9 +109,7 @@ export class CutOffGroups implements ShardWatcher {
    */
   async #check(groupId: string, watch: Watch, timeoutMs: number): Promise<void> {
     const { heardAtMs, offsetSum: previous } = watch;
-    // A failed check is repeated with the next sample.
-    if (this.#deps.loans.isInherited(groupId)) this.#checkPlaceholder(groupId).catch(() => {});
-    const reading = this.#readOffsetSum(groupId).catch(() => undefined);
+    const reading = readOffsetSum(this.#deps.upstream, groupId).catch(() => undefined);
     const offsetSum = await withTimeout(this.#deps.clock, timeoutMs, reading);
     if (watch.heardAtMs !== heardAtMs || (offsetSum !== undefined && offsetSum === previous))
       return;
@@ -117,16 +132,6 @@ export class CutOffGroups implements ShardWatcher {
     );
     if (placeholder?.isForeign !== false && loans.isInherited(groupId))
       loans.recall(groupId, 'the cluster no longer lists the placeholder');
-  }
-
-  async #readOffsetSum(groupId: string): Promise<bigint | undefined> {
-    const { errorCode, topics } = await this.#deps.upstream.withCoordinator(groupId, (broker) =>
-      broker.request('OffsetFetch', { groupId, topics: null }, { cap: SINGLE_GROUP_FETCH_MAX }),
-    );
-    if (errorCode !== ERROR_CODES.NONE) return undefined;
-    return topics
-      .flatMap(({ partitions }) => partitions)
-      .reduce((sum, { committedOffset }) => sum + committedOffset, 0n);
   }
 
   #extendSessions(groupId: string): void {

@@ -175,7 +175,9 @@ class ClassicRouter {
     if (state === 'Empty' || isCommit(api)) return this.#send(call, 'ordinary');
     if (placeholders.isFenced(groupId)) {
       request.explainRefusal?.(FENCED_TEXT);
-      return replyWithError(api, request, ERROR_CODES.NOT_COORDINATOR);
+      // A member would keep its tasks after NOT_COORDINATOR, while the other gateway assigns them too.
+      const error = api === 'Heartbeat' ? 'UNKNOWN_MEMBER_ID' : 'NOT_COORDINATOR';
+      return replyWithError(api, request, ERROR_CODES[error]);
     }
     return this.#send(call, 'local');
   }

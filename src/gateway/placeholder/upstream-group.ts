@@ -1,6 +1,7 @@
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import type { PlaceholderAssignment } from './assignment.ts';
 import { rejection } from './failure.ts';
 import { INSTANCE_ID_PREFIX, readPlaceholder } from './protocols.ts';
@@ -71,6 +72,7 @@ export type UpstreamMembership = {
     | (UpstreamMember & {
         readonly isForeign: boolean;
         readonly assignment?: PlaceholderAssignment | undefined;
+        readonly storeId: string;
       })
     | undefined;
   /** The members other than the placeholder. */
@@ -105,10 +107,29 @@ export async function describeMembership(
     placeholder: found && {
       ...found,
       assignment,
+      storeId,
       isForeign: storeId !== '' && storeId !== owner.storeId,
     },
     members: members.filter((member) => member !== found),
   };
+}
+
+/**
+ * Returns the sum of the group's committed offsets, which changes while its application processes.
+ *
+ * @throws UpstreamError
+ */
+export async function readOffsetSum(
+  upstream: Pick<UpstreamClient, 'withCoordinator'>,
+  groupId: string,
+): Promise<bigint> {
+  const { errorCode, topics } = await upstream.withCoordinator(groupId, (broker) =>
+    broker.request('OffsetFetch', { groupId, topics: null }, { cap: SINGLE_GROUP_FETCH_MAX }),
+  );
+  if (errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', errorCode);
+  return topics
+    .flatMap(({ partitions }) => partitions)
+    .reduce((sum, { committedOffset }) => sum + committedOffset, 0n);
 }
 
 function existingGroup([group]: ResponseOf<'DescribeGroups'>['groups']) {

@@ -51,7 +51,7 @@ describe('HeartbeatGuard', () => {
       const fetched: string[] = [];
       const guard = new HeartbeatGuard({
         coordinator: () => ({ view: () => fixture.coordinator.entry }),
-        placeholders: { isFenced: () => false },
+        placeholders: { isFenced: () => false, identity: () => ({}) },
         migrations: { isMigrating: () => false },
         topics: {
           ensureCached: async () => true,
@@ -101,7 +101,7 @@ describe('HeartbeatGuard', () => {
         view: () => group.coordinator.entry,
         extendSession: (_groupId: string, memberId: string) => extended.push(memberId),
       }),
-      placeholders: { isFenced: () => false },
+      placeholders: { isFenced: () => false, identity: () => ({}) },
       migrations: { isMigrating: () => false },
       topics: {
         view: () => group.coordinator.context().topics,
@@ -133,7 +133,9 @@ describe('HeartbeatGuard', () => {
         isFenced: () => false,
         ensureJoined: async () => 'joined',
         joinDurationMs: () => 0,
+        foreign: { admit: async () => undefined },
       },
+      settings: { group: () => ({}) },
       migrations: {
         admit: async () => undefined,
         disconnectedMemberIds: () => [],

@@ -89,12 +89,12 @@ describe('Placeholder lifecycle', () => {
     });
     expect(
       (await fixture.heartbeat({ ...fixture.join, memberEpoch: 2, topology: null })).errorCode,
-    ).to.equal(ERROR_CODES.NOT_COORDINATOR);
+    ).to.equal(ERROR_CODES.UNKNOWN_MEMBER_ID);
     // The group stays fenced for as long as it has members, even after the back-off.
     await clock.advance(3_600_000);
     expect(
       (await fixture.heartbeat({ ...fixture.join, memberEpoch: 2, topology: null })).errorCode,
-    ).to.equal(ERROR_CODES.NOT_COORDINATOR);
+    ).to.equal(ERROR_CODES.UNKNOWN_MEMBER_ID);
     expect(placeholderJoins(cluster)).to.have.length(1);
     expect(running.gateway.placeholders()).to.deep.equal(new Map([['fenced', 1]]));
   });

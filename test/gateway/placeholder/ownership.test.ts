@@ -56,12 +56,6 @@ describe('An existing placeholder', () => {
       await waitFor('the fence or the takeover', isDecided, advancing(fixture.clock, 500));
       expect(memberIds()).to.deep.equal(['existing']);
     });
-
-    it("is replaced for a group's first member, so that a new store can take over", async () => {
-      addPlaceholder('other');
-      expect((await fixture.heartbeat()).errorCode).to.equal(ERROR_CODES.NONE);
-      expect(memberIds()).to.deep.equal(['member-1']);
-    });
   });
 
   describe('of a version without store ids', () => {

@@ -55,6 +55,8 @@ export class ScriptedGroups {
   readonly validatedCommits: CommitRequest[] = [];
   /** The error returned by group lookups and listings. */
   shardError: ErrorName = 'NONE';
+  heartbeatError: ErrorName = 'NONE';
+  groupEpoch = 10;
   validateCommit: (request: CommitRequest) => ErrorName = () => 'NONE';
   validateFetch: () => ErrorName = () => 'NONE';
   validateDelete: (topic: string) => ErrorName = () => 'NONE';
@@ -63,7 +65,7 @@ export class ScriptedGroups {
     return {
       heartbeat: async (request) => {
         this.heartbeats.push({ groupId: request.groupId, memberEpoch: request.memberEpoch });
-        return { ...IDLE_RESPONSE, memberId: request.memberId };
+        return { ...IDLE_RESPONSE, memberId: request.memberId, error: this.heartbeatError };
       },
       knownTopics: {
         recordStop: async () => 'NONE',
@@ -82,6 +84,7 @@ export class ScriptedGroups {
         const group = {
           groupId,
           state,
+          groupEpoch: this.groupEpoch,
           members: new Map(),
           otherTopologies: [],
           knownTopics: NO_KNOWN_TOPICS,
@@ -201,6 +204,7 @@ export type OpenGatewayOptions = {
   readonly settings?: Readonly<Record<string, string>>;
   /** Replaces the gateway's own login. */
   readonly upstreamSecurity?: ClientSecurity;
+  readonly storeId?: string;
   readonly addressBook?: AddressBook;
   readonly groups?: ScriptedGroups;
   /** Do not wait for upstream. */
@@ -245,7 +249,7 @@ export async function openGateway(
       security: options.upstreamSecurity ?? config.upstream.security,
     },
     settings,
-    storeId: 'store',
+    storeId: options.storeId ?? 'store',
     coordinator: () => coordinator,
     recorder: { denied() {} },
     addressBook,

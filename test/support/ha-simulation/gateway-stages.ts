@@ -60,6 +60,7 @@ export function gatewayStages(instance: SimulatedInstance): Stages {
     ...deps,
     stateEvidence: upstreamTopics?.evidence ?? { forJoin: async () => ({}) },
     ownership: instance.groups,
+    settings: { group: () => harness.settings },
     config,
   });
   harness.shards.watch(heartbeatGuard);

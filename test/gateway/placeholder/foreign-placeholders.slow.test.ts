@@ -1,0 +1,258 @@
+import { expect } from 'chai';
+import { ERROR_CODES, errorName } from '../../../src/wire/errors.ts';
+import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
+import { JOIN, openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+import { waitFor } from '../../support/wait-for.ts';
+
+const IN_USE = /^COORDINATOR_LOAD_IN_PROGRESS: Another Headgate deployment holds this group/;
+const WITHHOLDING = /^COORDINATOR_LOAD_IN_PROGRESS: .* wait for one session timeout/;
+const ADMITTED = /^NONE/;
+const RUNNING = { memberEpoch: 2, topology: null };
+/** Each response to a waiting member is delayed by this time. */
+const DELAY_MS = 1_000;
+const TOLERANCE_MS = 2 * DELAY_MS;
+
+/** Lets a test advance the time only when a response waits for it, and not during other requests. */
+class DelayClock extends ManualClock {
+  isDelaying = false;
+
+  override after(delayMs: number, callback: () => void): () => void {
+    this.isDelaying ||= delayMs === DELAY_MS;
+    return super.after(delayMs, callback);
+  }
+
+  async endDelay(): Promise<void> {
+    const delayMs = this.isDelaying ? DELAY_MS : 0;
+    this.isDelaying = false;
+    await this.advance(delayMs);
+  }
+}
+
+describe('A placeholder of another store', () => {
+  let clock: DelayClock;
+  let cluster: FakeCluster;
+  let gateways: RunningGateway[];
+  let first: RunningGateway;
+  let second: RunningGateway;
+  let offset: bigint;
+
+  async function open(storeId: string, settings = {}): Promise<RunningGateway> {
+    const gateway = await openGateway(cluster, clock, { storeId, settings });
+    gateways.push(gateway);
+    return gateway;
+  }
+
+  async function heartbeat(gateway: RunningGateway, fields: object = {}): Promise<string> {
+    const client = await gateway.client();
+    let result: string | undefined;
+    const call = client.call('StreamsGroupHeartbeat', 1, { ...JOIN, ...fields });
+    void call.then(({ errorCode, errorMessage }) => {
+      result = `${errorName(errorCode)}: ${errorMessage}`;
+    });
+    return waitFor('the response', () => result, { pause: () => clock.endDelay() }).finally(() =>
+      client.destroy(),
+    );
+  }
+
+  /** Repeats a join until it gets this response, and returns how long that took. */
+  async function joinUntil(gateway: RunningGateway, wanted: RegExp): Promise<number> {
+    const startMs = clock.monotonicMs();
+    while (!wanted.test(await heartbeat(gateway)))
+      expect(clock.monotonicMs() - startMs, `the wait for ${wanted}`).to.be.below(200_000);
+    return clock.monotonicMs() - startMs;
+  }
+
+  function setState({ groups, gateway }: RunningGateway, state: 'Stable' | 'Empty'): void {
+    groups.states.set('g', state);
+    gateway.groupWatcher.groupChanged('g', state);
+  }
+
+  const memberIds = () => cluster.group('g').members.map(({ memberId }) => memberId);
+
+  /** Expects the second gateway's joins to wait for 90 s, with `step` every 30 s. */
+  async function expectUndisturbed(step: () => unknown): Promise<void> {
+    for (let round = 0; round < 4; round++) {
+      await step();
+      const before = memberIds();
+      expect(await heartbeat(second)).to.match(IN_USE);
+      await clock.advance(29_000);
+      expect(await heartbeat(second)).to.match(IN_USE);
+      expect(memberIds()).to.deep.equal(before);
+    }
+  }
+
+  beforeEach(async () => {
+    clock = new DelayClock();
+    cluster = await FakeCluster.open(clock);
+    gateways = [];
+    offset = 0n;
+    cluster.broker(1).on('OffsetFetch', () => ({
+      topics: [{ name: 'in', partitions: [{ partitionIndex: 0, committedOffset: offset }] }],
+    }));
+    [first, second] = [await open('first'), await open('second')];
+    expect(await heartbeat(first)).to.match(ADMITTED);
+    setState(first, 'Stable');
+  });
+
+  afterEach(async () => {
+    for (const gateway of gateways) await gateway.stop();
+    await cluster.stop();
+  });
+
+  it('stays while the offsets advance, and the waiting gateway says why once', async () => {
+    await expectUndisturbed(() => offset++);
+    expect(await heartbeat(first, RUNNING)).to.match(ADMITTED);
+    expect(second.log.texts('warn').filter((text) => text.includes('deployment'))).to.have.length(
+      1,
+    );
+  });
+
+  it('stays while the offsets cannot be read', async () => {
+    cluster.broker(1).on('OffsetFetch', () => ({ errorCode: ERROR_CODES.UNKNOWN_SERVER_ERROR }));
+    await expectUndisturbed(() => undefined);
+  });
+
+  it('stays if a waiting member leaves and joins again', async () => {
+    second.groups.heartbeatError = 'GROUP_ID_NOT_FOUND';
+    await heartbeat(second, { memberEpoch: -1, topology: null });
+    await expectUndisturbed(() => offset++);
+  });
+
+  it('stays while it rejoins, which hides its store id', async () => {
+    expect(await heartbeat(second)).to.match(IN_USE);
+    hideStoreId();
+    await expectUndisturbed(() => offset++);
+  });
+
+  function hideStoreId(): void {
+    const members = [{ memberId: 'joining', groupInstanceId: 'headgate-shard-3' }];
+    cluster.broker(1).on('DescribeGroups', () => ({
+      groups: [
+        { groupId: 'g', groupState: 'CompletingRebalance', protocolType: 'consumer', members },
+      ],
+    }));
+  }
+
+  it('is replaced after 5 s if its join never completes', async () => {
+    hideStoreId();
+    expect(await joinUntil(second, ADMITTED)).to.be.closeTo(5_000, TOLERANCE_MS);
+  });
+
+  it('stays for a join that is denied its topics', async () => {
+    cluster.broker(1).on('Metadata', ({ topics }) => ({
+      brokers: cluster.nodes(),
+      clusterId: cluster.clusterId,
+      topics: (topics ?? []).map(({ name }) => ({
+        name,
+        errorCode: ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
+      })),
+    }));
+    const before = memberIds();
+    const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['secret'] }] };
+    expect(await heartbeat(second, { topology })).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
+    expect(memberIds()).to.deep.equal(before);
+    expect(await heartbeat(second)).to.match(IN_USE);
+  });
+
+  it('is replaced once idle, and its members drop their tasks before a join is admitted', async () => {
+    expect(await joinUntil(second, WITHHOLDING)).to.be.closeTo(36_000, TOLERANCE_MS);
+    await clock.advance(30_000);
+    await waitFor('the fence', () => first.gateway.placeholders().has('fenced'));
+    expect(await heartbeat(first, RUNNING)).to.match(/^UNKNOWN_MEMBER_ID/);
+    expect(second.groups.heartbeats).to.deep.equal([]);
+    expect(await joinUntil(second, ADMITTED)).to.be.closeTo(14_000, TOLERANCE_MS);
+  });
+
+  for (const [sessionMs, withheldMs] of [
+    [10_000, 45_000],
+    [60_000, 60_000],
+  ] as const) {
+    it(`is followed by ${withheldMs} ms without tasks if sessions last ${sessionMs} ms`, async () => {
+      const gateway = await open('third', {
+        'group.streams.min.session.timeout.ms': '10000',
+        'group.streams.session.timeout.ms': `${sessionMs}`,
+      });
+      await joinUntil(gateway, WITHHOLDING);
+      expect(await joinUntil(gateway, ADMITTED)).to.be.closeTo(withheldMs, TOLERANCE_MS);
+    });
+  }
+
+  it('is followed by a whole withholding if the waiting deployment fails over in the middle', async () => {
+    await joinUntil(second, WITHHOLDING);
+    await clock.advance(20_000);
+    await second.stop();
+    const successor = await open('second');
+    // The next owner removes the placeholders that its store has left in empty groups.
+    setState(successor, 'Empty');
+    expect(await heartbeat(successor)).to.match(WITHHOLDING);
+    expect(await joinUntil(successor, ADMITTED)).to.be.closeTo(45_000, TOLERANCE_MS);
+  });
+
+  it('is followed by a whole withholding even if the interim placeholder is removed', async () => {
+    await joinUntil(second, WITHHOLDING);
+    await first.stop();
+    cluster.group('g').expireSessions();
+    expect(await joinUntil(second, ADMITTED)).to.be.closeTo(45_000, TOLERANCE_MS);
+  });
+
+  it('goes to one of two waiting deployments, which do not interrupt each other', async () => {
+    const third = await open('third');
+    expect(await heartbeat(third)).to.match(IN_USE);
+    await joinUntil(second, WITHHOLDING);
+    const startMs = clock.monotonicMs();
+    while (!ADMITTED.test(await heartbeat(second))) {
+      expect(await heartbeat(third)).to.match(IN_USE);
+      expect(clock.monotonicMs() - startMs).to.be.below(50_000);
+    }
+    expect(await heartbeat(third)).to.match(IN_USE);
+  });
+
+  it('is not taken back from a busy successor, and from an idle one only by the same steps', async () => {
+    await joinUntil(second, ADMITTED);
+    setState(second, 'Stable');
+    setState(first, 'Empty');
+    await clock.advance(60_000);
+    [first, second] = [second, first];
+    await expectUndisturbed(() => offset++);
+    await joinUntil(second, WITHHOLDING);
+    expect(await joinUntil(second, ADMITTED)).to.be.closeTo(45_000, TOLERANCE_MS);
+    setState(second, 'Stable');
+    expect(await heartbeat(first, RUNNING)).to.match(/^UNKNOWN_MEMBER_ID/);
+    setState(first, 'Empty');
+    await clock.advance(60_000);
+    expect(await heartbeat(first), 'an earlier turn permits nothing').to.match(IN_USE);
+  });
+
+  it('ends the wait 5 s after it has left', async () => {
+    expect(await heartbeat(second)).to.match(IN_USE);
+    setState(first, 'Empty');
+    await waitFor('the leave', () => memberIds().length === 0);
+    expect(await joinUntil(second, ADMITTED)).to.be.closeTo(5_000, TOLERANCE_MS);
+  });
+
+  it('is replaced at once when a former member is heard, even after a new one has begun to wait', async () => {
+    expect(await heartbeat(second)).to.match(IN_USE);
+    second.groups.heartbeatError = 'GROUP_ID_NOT_FOUND';
+    expect(await heartbeat(second, RUNNING)).to.match(/^UNKNOWN_MEMBER_ID/);
+    second.groups.heartbeatError = 'NONE';
+    expect(await heartbeat(second)).to.match(ADMITTED);
+  });
+
+  for (const [memberEpoch, origin, response] of [
+    [2, 'this store may have issued', IN_USE],
+    [6, 'only another store can have issued', ADMITTED],
+  ] as const) {
+    it(`${response === IN_USE ? 'stays' : 'is replaced'} if a stored group hears an epoch that ${origin}`, async () => {
+      second.groups.groupEpoch = 5;
+      setState(second, 'Empty');
+      await heartbeat(second, { ...RUNNING, memberEpoch });
+      expect(await heartbeat(second)).to.match(response);
+    });
+  }
+
+  it('causes no wait for a gateway that restarts with the same store', async () => {
+    await first.stop();
+    expect(await heartbeat(await open('first'))).to.match(ADMITTED);
+  });
+});
