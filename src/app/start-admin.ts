@@ -65,6 +65,7 @@ export async function startAdmin(
     rejoins: components.history.rejoins,
     unsafeChangelogs: (groupId) => components.internalTopics.unsafeChangelogs(groupId),
     expiringTables: (groupId) => components.internalTopics.expiringTables(groupId),
+    retentionFailure: components.mode.gateway?.retentionFailure,
   });
   shards.watch(observer);
   closers.push(async () => observer.close());

@@ -93,8 +93,7 @@ export class UpstreamClient {
         throw error;
       });
 
-    const cachedId = this.#coordinators.get(groupId);
-    const firstId = this.#isAlive(cachedId) ? cachedId : await this.#findCoordinator(groupId);
+    const firstId = this.#cachedCoordinator(groupId) ?? (await this.#findCoordinator(groupId));
     const first = runOn(firstId);
     await Promise.allSettled([first]);
     if (!isStale) return first;
@@ -104,6 +103,11 @@ export class UpstreamClient {
     // the cached result and let the next call look it up again.
     invalidate();
     return first;
+  }
+
+  /** Returns the node id of a group's coordinator. */
+  async coordinatorId(groupId: string): Promise<number> {
+    return this.#cachedCoordinator(groupId) ?? this.#findCoordinator(groupId);
   }
 
   /**
@@ -181,6 +185,11 @@ export class UpstreamClient {
 
   #isAlive(nodeId: number | undefined): nodeId is number {
     return nodeId !== undefined && this.#clusterMap.aliveIds.includes(nodeId);
+  }
+
+  #cachedCoordinator(groupId: string): number | undefined {
+    const nodeId = this.#coordinators.get(groupId);
+    return this.#isAlive(nodeId) ? nodeId : undefined;
   }
 
   async #findCoordinator(groupId: string): Promise<number> {

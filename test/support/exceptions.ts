@@ -131,6 +131,7 @@ export const EXCEPTIONS = {
   earlierLoss: unnoticedLoss("the loss precedes the group's migration"),
   forgottenReader: knownGap(12, 'before the heartbeat of a member that was reading it'),
   expiringTable: knownGap(12, 'has a topic with a retention'),
+  expiredOffsets: knownGap(12, 'a stop outlasts the'),
   oldTimestamps: knownGap(12, "timestamps are older than a topic's retention"),
   addedPartitions: knownGap(12, 'no internal topic stops the application'),
   sharedApplicationId: knownGap(12, 'two programs have the same application id'),

@@ -38,7 +38,7 @@ describe('the diagnosis of an application that a record has ended', () => {
       'warning emptyGroup: 907 records wait and the group has no members; the last one, orders-1-t1, missed its session timeout (45 s) 10 min ago, soon after the assignment of 0_4',
     ]);
     expect(observed.advice).to.deep.equal([
-      'Unless the application was stopped on purpose, look for an exception in the log of "orders-1" at 192.0.2.1 before you start it. Read the exception\'s cause first. A record that cannot be deserialized or processed is one possible cause, but a full disk or a withdrawn right looks the same. If it is a record, deploy a version that can process it, which loses nothing. The uncommitted records begin with 0_4 at offset 0 in partition 4 of in. The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default). Before then, save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export-undo offsets.csv".',
+      'Unless the application was stopped on purpose, look for an exception in the log of "orders-1" at 192.0.2.1 before you start it. Read the exception\'s cause first. A record that cannot be deserialized or processed is one possible cause, but a full disk or a withdrawn right looks the same. If it is a record, deploy a version that can process it, which loses nothing. The uncommitted records begin with 0_4 at offset 0 in partition 4 of in. The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default), or after a year if Headgate has kept them for a streams group with a changelog. Before then, save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export-undo offsets.csv".',
     ]);
   });
 

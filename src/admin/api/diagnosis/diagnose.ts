@@ -15,6 +15,7 @@ import { memberFindings } from './member-findings.ts';
 import { migrationFinding } from './migration-finding.ts';
 import { modeFindings } from './mode-findings.ts';
 import {
+  expiringOffsets,
   expiringTables,
   missingOutputs,
   missingStandbys,
@@ -112,6 +113,7 @@ function emptyFindings(
     refused,
     ...stoppedFindings(stop, causes, tasks, context),
     ...rollout,
+    expiringOffsets(observed),
     unsafeChangelogs(observed),
     expiringTables(observed),
     unknownLag(observed.lag, tasks, context.nowMs),

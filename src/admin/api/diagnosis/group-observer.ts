@@ -18,6 +18,7 @@ import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
 import type { ExpiringTable } from '../../../cluster/table-topics.ts';
 import { describeStores } from '../../../description/describe-stores.ts';
 import { readCurrentDescription } from '../../../description/history.ts';
+import type { RetentionFailure } from '../../../gateway/placeholder/offset-retention.ts';
 import type { FailingInstance } from '../../../history/instance-failures.ts';
 import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts';
 import type { LagSample, TaskLag } from '../../../lag/types.ts';
@@ -74,6 +75,7 @@ export type Observations = {
   readonly stores?: DescribedStores | undefined;
   readonly unsafeChangelogs: readonly ConfigMismatch[];
   readonly expiringTables?: readonly ExpiringTable[] | undefined;
+  readonly retentionFailure?: RetentionFailure | undefined;
   readonly load: LoadCheck | undefined;
 };
 
@@ -110,6 +112,7 @@ export type GroupObserverDependencies = Pick<
   readonly rejoins: Pick<RejoinTracker, 'repeated' | 'uncommitted' | 'committed'>;
   readonly unsafeChangelogs: (groupId: string) => readonly ConfigMismatch[];
   readonly expiringTables?: ((groupId: string) => readonly ExpiringTable[]) | undefined;
+  readonly retentionFailure?: ((groupId: string) => RetentionFailure | undefined) | undefined;
 };
 
 /**
@@ -170,6 +173,7 @@ export class GroupObserver {
           : undefined,
       unsafeChangelogs: unsafeChangelogs(groupId),
       expiringTables: this.#deps.expiringTables?.(groupId),
+      retentionFailure: isReplaced ? undefined : this.#deps.retentionFailure?.(groupId),
       load: tracked.load,
     };
   }

@@ -9,6 +9,7 @@ import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { type Context, type Draft, reportDelayMs } from './finding.ts';
 import type { Observations } from './group-observer.ts';
+import { EXPORT_ADVICE } from './stop-cause.ts';
 
 /** The instances of a starting application join one after another. */
 const STARTUP_MS = 90_000;
@@ -77,6 +78,23 @@ export function expiringTables({ expiringTables: all = [] }: Observations): Draf
     text: `a table is restored from ${first.topic}, which deletes old records because it has ${first.configs}${also}`,
     advice:
       'An instance keeps the deleted rows on its disk, but one with an empty disk lacks them, so results can change when a task moves or an instance is replaced. To keep the rows, set cleanup.policy=compact on the topic. If they are meant to expire, and either result is acceptable, nothing needs to change: Headgate stops nothing, and you can silence the alert.',
+  };
+}
+
+export function expiringOffsets({ retentionFailure: failure }: Observations): Draft | undefined {
+  if (failure === undefined) return undefined;
+  const [cause, remedy] =
+    'reason' in failure
+      ? [`Headgate could not commit them again: ${failure.reason}`, '']
+      : [
+          `Headgate lacks READ on ${truncateList(failure.deniedTopics)}`,
+          ' Grant Headgate READ on those topics, so that it keeps the offsets for a year from the next stop on.',
+        ];
+  return {
+    kind: 'expiringOffsets',
+    severity: 'warning',
+    text: `the offsets can expire while the changelogs keep the state, because ${cause}`,
+    advice: `The brokers delete the offsets after offsets.retention.minutes (seven days by default), and a later start repeats or skips input. If the stop may last that long, ${EXPORT_ADVICE}${remedy}`,
   };
 }
 

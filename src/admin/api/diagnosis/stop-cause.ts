@@ -40,8 +40,9 @@ const ORDINARY_REASON =
   /^($|the consumer (is being closed|unsubscribed)|member was removed by an admin)/;
 const POLL_ADVICE =
   'Take a thread dump to see why processing is slow, and raise max.poll.interval.ms or lower max.poll.records.';
-const EXPIRY_ADVICE =
-  'The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default). Before then, save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export-undo offsets.csv".';
+export const EXPORT_ADVICE =
+  'save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export-undo offsets.csv".';
+const EXPIRY_ADVICE = `The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default), or after a year if Headgate has kept them for a streams group with a changelog. Before then, ${EXPORT_ADVICE}`;
 
 export function streamsStop({ observed, settings, nowMs }: Context): Stop {
   const departure = observed?.departure;
