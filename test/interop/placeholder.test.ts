@@ -62,8 +62,9 @@ for (const version of ['4.4.0', '3.9.2']) {
       await client.call('CreateTopics', 5, {
         topics: [{ name: 'in', numPartitions: 1, replicationFactor: 1 }],
       });
+      const subtopologies = [{ subtopologyId: '0', sourceTopics: ['in'] }];
       const joined = await withRetries(
-        () => client.call('StreamsGroupHeartbeat', 1, JOIN),
+        () => client.call('StreamsGroupHeartbeat', 1, { ...JOIN, topology: { subtopologies } }),
         ({ errorCode }) => errorCode,
       );
       expect(joined.errorCode).to.equal(0);
@@ -116,7 +117,7 @@ for (const version of ['4.4.0', '3.9.2']) {
     }
 
     it('joins the upstream group and commits offsets under its own identity', async () => {
-      expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
+      expect(await describeUpstream()).to.equal('Stable consumer 1');
       expect(await commit(5n)).to.equal(0);
       expect(await fetchOffset()).to.equal('0 5');
     });
@@ -169,7 +170,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       // A round trip follows each step. In a jump of the clock, a pending response would look late.
       for (let elapsedMs = 0; elapsedMs < 90_000; elapsedMs += 250) {
         await clock.advance(250);
-        expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
+        expect(await describeUpstream()).to.equal('Stable consumer 1');
       }
       expect(running.log.nonDebugLines.filter(({ level }) => level !== 'info')).to.deep.equal([]);
     });
@@ -258,7 +259,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       running = await openGateway({ brokers: [{ port }] }, clock, { groups });
       client = await running.client(1);
       expect(await commit(21n)).to.equal(0);
-      expect(await describeUpstream()).to.equal('Stable streams-gateway 1');
+      expect(await describeUpstream()).to.equal('Stable consumer 1');
       expect(await fetchOffset()).to.equal('0 21');
     });
 
@@ -277,7 +278,7 @@ for (const version of ['4.4.0', '3.9.2']) {
       running.gateway.groupWatcher.groupChanged('g', 'Empty');
       await waitFor(
         'the placeholder to leave',
-        async () => (await describeUpstream()) === 'Empty streams-gateway 0',
+        async () => (await describeUpstream()) === 'Empty consumer 0',
         BROKER_WAIT,
       );
       const deleted = await client.call('DeleteGroups', 2, { groupsNames: ['g'] });

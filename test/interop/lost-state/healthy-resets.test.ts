@@ -151,20 +151,23 @@ describe('real applications that are reset on purpose', () => {
           await app.deleteTopics(...(await app.internalTopics()));
         }),
       ),
-      // The reset tool accepts only the protocol type `consumer`, which a group keeps after a takeover.
       test(
-        'continues after the reset tool on the brokers has rejected its group',
-        'rejected',
+        'continues after the reset tool on the brokers has refused its running group',
+        'refused',
         DIRECT,
         async (app) => {
           await countTwoRounds(app);
-          await app.stopAll();
           const failure = await rejectionOf(resetTool(brokers)(app));
-          expect(String(failure)).to.include('is not a consumer group');
-          await app.start('a');
+          expect(String(failure)).to.include('is still active');
           await app.write([3]);
           await app.expectValues(everyKey(1, 2, 3));
         },
+      ),
+      test(
+        'starts after the reset tool on the brokers',
+        'stopped',
+        DIRECT,
+        resetting((app) => app.stopAll().then(() => resetTool(brokers)(app))),
       ),
       test(
         'starts after a takeover and the reset tool on the brokers',
@@ -173,10 +176,10 @@ describe('real applications that are reset on purpose', () => {
         resetting(resetTool(brokers), { isTakenOver: true }),
       ),
       test(
-        'starts after a takeover, a kill and the reset tool with --force on the brokers',
+        'starts after a kill and the reset tool with --force on the brokers',
         'forced',
         GATEWAY,
-        resetting(resetTool(brokers, '--force'), { isTakenOver: true, isKilled: true }),
+        resetting(resetTool(brokers, '--force'), { isKilled: true }),
       ),
       test(
         'starts after a kill, the end of the session and the reset tool through Headgate',

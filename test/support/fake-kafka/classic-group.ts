@@ -1,7 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../../actors/ports.ts';
 import type { RequestOf, ResponseInput } from '../../../src/wire/apis.ts';
+import {
+  decodeConsumerAssignment,
+  decodeConsumerSubscription,
+} from '../../../src/wire/classic-streams/consumer-protocol.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { WireError } from '../../../src/wire/wire-error.ts';
 
 type Member = {
   memberId: string;
@@ -41,6 +46,8 @@ export class ClassicGroup {
   /** The ids that were issued but have not joined yet, with the function that cancels their expiry. */
   readonly #pendingIds = new Map<string, () => void>();
   #issuedIds = 0;
+  /** The members' metadata at the start of the generation. */
+  #subscriptions: readonly Buffer[] = [];
   #cancelDeadline: (() => void) | undefined;
 
   constructor(clock: Pick<Clock, 'after'>) {
@@ -162,6 +169,29 @@ export class ClassicGroup {
     return generationId === this.generationId ? NONE : ERROR_CODES.ILLEGAL_GENERATION;
   }
 
+  /** The topics whose offsets Kafka keeps. It reads each subscription as version 0. */
+  subscribedTopics(): readonly string[] {
+    return this.#subscriptions.flatMap(
+      (metadata) =>
+        decodeConsumerSubscription(Buffer.concat([Buffer.alloc(2), metadata.subarray(2)])).topics,
+    );
+  }
+
+  /** Whether Kafka would convert this group, with its members, for a KIP-848 consumer. */
+  isConvertible(): boolean {
+    if (this.members.length === 0 || this.protocolType !== 'consumer') return false;
+    try {
+      for (const member of this.members) decodeConsumerSubscription(this.#metadataOf(member));
+      return this.members.every(
+        ({ assignment }) =>
+          !assignment.length || !decodeConsumerAssignment(assignment).userData?.length,
+      );
+    } catch (error) {
+      if (error instanceof WireError) return false;
+      throw error;
+    }
+  }
+
   describe() {
     const isStable = this.state === 'Stable';
     return {
@@ -212,6 +242,8 @@ export class ClassicGroup {
 
   /** A pending id keeps the rebalance open, but not beyond the rebalance timeout. */
   #rebalance(isOverdue = false): void {
+    if (this.state === 'CompletingRebalance')
+      for (const member of this.members) member.assignment = NO_BYTES;
     if (this.state !== 'PreparingRebalance') {
       this.state = 'PreparingRebalance';
       for (const member of this.members)
@@ -226,6 +258,7 @@ export class ClassicGroup {
     this.state = leader === undefined ? 'Empty' : 'CompletingRebalance';
     if (leader === undefined) return;
     this.protocolName = this.#commonProtocol(leader.request) ?? '';
+    this.#subscriptions = this.members.map((member) => this.#metadataOf(member));
     this.#removeAtDeadline('respondToSync');
     for (const member of this.members) {
       member.respondToJoin?.(this.#joinResponse(member, leader));
