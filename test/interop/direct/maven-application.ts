@@ -34,7 +34,8 @@ async function compile(source: string, folder: string): Promise<string> {
   const download = ['dependency:copy-dependencies', `-DoutputDirectory=${folder}`];
   for (const [command = '', ...args] of [
     ['mvn', '-q', '-B', '-f', dirname(source), ...download],
-    ['javac', '-J-XX:TieredStopAtLevel=1', '-cp', classPath, '-d', folder, expanded],
+    // Micronaut generates its beans with an annotation processor.
+    ['javac', '-J-XX:TieredStopAtLevel=1', '-proc:full', '-cp', classPath, '-d', folder, expanded],
   ]) {
     const options = { timeoutMs: 300_000, env: MAVEN_ENVIRONMENT };
     const { code, output } = await run(command, args, options);

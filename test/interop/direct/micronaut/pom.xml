@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.micronaut.platform</groupId>
     <artifactId>micronaut-platform</artifactId>
-    <version>4.10.0</version>
+    <version>4.10.8</version>
     <relativePath/>
   </parent>
   <groupId>example</groupId>

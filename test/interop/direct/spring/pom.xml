@@ -4,13 +4,14 @@
   <parent>
     <groupId>org.springframework.boot</groupId>
     <artifactId>spring-boot-starter-parent</artifactId>
-    <version>4.2.0</version>
+    <version>4.2.1</version>
     <relativePath/>
   </parent>
   <groupId>example</groupId>
   <artifactId>spring-application</artifactId>
   <version>1</version>
   <properties>
+    <java.version>25</java.version>
     <kafka.version>4.4.0</kafka.version>
   </properties>
   <dependencies>

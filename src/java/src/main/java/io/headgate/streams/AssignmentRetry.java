@@ -50,7 +50,7 @@ final class AssignmentRetry implements InvocationHandler {
     try {
       Method method = TaskManager.class.getDeclaredMethod("handleCorruption", Set.class);
       return method.trySetAccessible() ? method : null;
-    } catch (NoSuchMethodException e) {
+    } catch (NoSuchMethodException _) {
       return null;
     }
   }

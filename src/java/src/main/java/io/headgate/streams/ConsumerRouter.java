@@ -77,22 +77,18 @@ final class ConsumerRouter extends Router {
   @Override
   void route(ClientRequest request, long nowMs) {
     switch (request.apiKey()) {
-      case STREAMS_GROUP_HEARTBEAT:
-        routeHeartbeat(Requests.observed(request, this::hideFencingOfLeavingMember), nowMs);
-        break;
-      case OFFSET_COMMIT:
-        commitOffsets(request, nowMs);
-        break;
-      case OFFSET_FETCH:
-        fetchOffsets(request, nowMs);
-        break;
-      default:
+      case STREAMS_GROUP_HEARTBEAT ->
+          routeHeartbeat(Requests.observed(request, this::hideFencingOfLeavingMember), nowMs);
+      case OFFSET_COMMIT -> commitOffsets(request, nowMs);
+      case OFFSET_FETCH -> fetchOffsets(request, nowMs);
+      default -> {
         if (request.apiKey().id == KafkaInternals.TOPOLOGY_DESCRIPTION_UPDATE_KEY) {
           KafkaInternals.setTopologyEpoch(Requests.inspect(request).data(), topologyEpoch);
           headgate.add(request);
         } else {
           client.send(request, nowMs);
         }
+      }
     }
   }
 
@@ -194,7 +190,7 @@ final class ConsumerRouter extends Router {
     if (identity != null && !isChecking && Math.abs(nowMs - checkedAtMs) >= CHECK_INTERVAL_MS) {
       isChecking = true;
       checkedAtMs = nowMs;
-      checkIdentity(identity, nowMs, response -> isChecking = false);
+      checkIdentity(identity, nowMs, _ -> isChecking = false);
     }
   }
 

@@ -12,7 +12,6 @@ import java.util.function.BiPredicate;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
@@ -158,20 +157,19 @@ final class CoordinatorLink {
 
   /** Answers the matching requests that have not been sent yet. */
   void withdraw(Predicate<ClientRequest> matches, Function<ClientRequest, ClientResponse> answer) {
-    waiting.removeIf(
-        request -> {
-          boolean isMatch = matches.test(request);
-          if (isMatch) {
-            respond.accept(answer.apply(request));
-          }
-          return isMatch;
-        });
+    waiting.removeIf(request -> {
+      boolean isMatch = matches.test(request);
+      if (isMatch) {
+        respond.accept(answer.apply(request));
+      }
+      return isMatch;
+    });
   }
 
   /** Fails every request as a disconnect, so that the client sends it to the router again. */
   void abort(long nowMs) {
     reset();
-    withdraw(request -> true, request -> Requests.disconnect(request, nowMs));
+    withdraw(_ -> true, request -> Requests.disconnect(request, nowMs));
   }
 
   /** Keeps the connection, but tests it before the next request. */
@@ -310,7 +308,7 @@ final class CoordinatorLink {
     return bootstrap.stream()
         .filter(connection -> connection.poll(nowMs) == Connection.Status.READY)
         .map(Connection::node)
-        .collect(Collectors.toList());
+        .toList();
   }
 
   private void lookUp(Node node, long nowMs) {
@@ -343,12 +341,13 @@ final class CoordinatorLink {
     if (!response.hasResponse()) {
       return;
     }
-    Coordinator found = ((FindCoordinatorResponse) response.responseBody()).coordinators().get(0);
+    Coordinator found =
+        ((FindCoordinatorResponse) response.responseBody()).coordinators().getFirst();
     Errors error = Errors.forCode(found.errorCode());
     if (error == Errors.NONE) {
       connect(new Node(nodeId, found.host(), found.port()), nowMs);
     } else if (!(error.exception() instanceof RetriableException)) {
-      withdraw(request -> true, request -> Requests.error(request, error, nowMs));
+      withdraw(_ -> true, request -> Requests.error(request, error, nowMs));
     }
   }
 

@@ -51,8 +51,8 @@ final class DirectConfig {
               + ", for example to headgate.example.com:9092.");
     }
     String text =
-        value instanceof Collection
-            ? ((Collection<?>) value).stream().map(String::valueOf).collect(Collectors.joining(","))
+        value instanceof Collection<?> entries
+            ? entries.stream().map(String::valueOf).collect(Collectors.joining(","))
             : value.toString();
     List<InetSocketAddress> servers = new ArrayList<>();
     for (String entry : text.split(",", -1)) {

@@ -56,7 +56,7 @@ final class FetchInternals {
     Object owner = read(delegate, "client");
     Object client = read(owner, "client");
     InvocationHandler observer =
-        (proxy, method, args) -> {
+        (_, method, args) -> {
           Object result = forward(client, method, args);
           if (method.getName().equals("poll") && listener.isListening()) {
             ((List<?>) result).forEach(response -> show((ClientResponse) response, listener));
@@ -68,10 +68,10 @@ final class FetchInternals {
 
   private static void show(ClientResponse response, FetchListener listener) {
     Object body = response.hasResponse() ? response.responseBody().data() : null;
-    if (!(body instanceof FetchResponseData)) {
+    if (!(body instanceof FetchResponseData fetch)) {
       return;
     }
-    for (FetchResponseData.FetchableTopicResponse topic : ((FetchResponseData) body).responses()) {
+    for (FetchResponseData.FetchableTopicResponse topic : fetch.responses()) {
       for (PartitionData partition : topic.partitions()) {
         Object records = read(partition, field(PartitionData.class, "records"));
         if (records != null) {

@@ -4,7 +4,6 @@ import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.common.message.HeartbeatRequestData;
@@ -20,7 +19,7 @@ import org.apache.kafka.common.requests.TxnOffsetCommitRequest;
  * The identity of the placeholder, which is Headgate's own member in the broker's group. Headgate
  * lends it for commits, and replaces it before it grants a borrower's task to another member.
  */
-final class Identity {
+record Identity(int generationId, String memberId, String instanceId) {
   private static final Set<Errors> REJECTIONS =
       Set.of(
           Errors.FENCED_INSTANCE_ID,
@@ -29,16 +28,6 @@ final class Identity {
           Errors.REBALANCE_IN_PROGRESS,
           Errors.GROUP_ID_NOT_FOUND,
           Errors.STALE_MEMBER_EPOCH);
-
-  private final int generationId;
-  private final String memberId;
-  private final String instanceId;
-
-  Identity(int generationId, String memberId, String instanceId) {
-    this.generationId = generationId;
-    this.memberId = memberId;
-    this.instanceId = instanceId;
-  }
 
   /** Returns null if the fields hold no valid identity. Commits then go through Headgate. */
   static Identity read(List<RawTaggedField> fields) {
@@ -87,9 +76,9 @@ final class Identity {
 
   /** A builder can lower the version, so the copy takes that of the built request. */
   private AbstractRequest substituteIn(AbstractRequest commit) {
-    if (commit instanceof OffsetCommitRequest) {
+    if (commit instanceof OffsetCommitRequest offsetCommit) {
       return new OffsetCommitRequest(
-          ((OffsetCommitRequest) commit)
+          offsetCommit
               .data()
               .duplicate()
               .setMemberId(memberId)
@@ -108,7 +97,7 @@ final class Identity {
       Identity identity = new Identity(buffer.getInt(), readString(buffer), readString(buffer));
       // A broker does not validate a commit that names no member.
       return identity.generationId < 0 || identity.memberId.isEmpty() ? null : identity;
-    } catch (BufferUnderflowException e) {
+    } catch (BufferUnderflowException _) {
       return null;
     }
   }
@@ -123,21 +112,5 @@ final class Identity {
     byte[] bytes = new byte[length];
     buffer.get(bytes);
     return new String(bytes, StandardCharsets.UTF_8);
-  }
-
-  @Override
-  public boolean equals(Object object) {
-    if (!(object instanceof Identity)) {
-      return false;
-    }
-    Identity other = (Identity) object;
-    return generationId == other.generationId
-        && memberId.equals(other.memberId)
-        && instanceId.equals(other.instanceId);
-  }
-
-  @Override
-  public int hashCode() {
-    return Objects.hash(generationId, memberId, instanceId);
   }
 }

@@ -163,7 +163,7 @@ final class KafkaInternals {
     try {
       checkField(
           missing, type, Class.forName(owner, false, KafkaInternals.class.getClassLoader()), name);
-    } catch (ClassNotFoundException e) {
+    } catch (ClassNotFoundException _) {
       missing.add(owner);
     }
   }
@@ -183,8 +183,8 @@ final class KafkaInternals {
   static Map<TaskId, Long> currentOffsets(Thread streamThread) {
     Map<TaskId, Long> offsets = new HashMap<>();
     for (Task task : ((StreamThread) streamThread).readOnlyActiveTasks()) {
-      if (task instanceof StreamTask) {
-        InternalProcessorContext<?, ?> context = ((StreamTask) task).processorContext();
+      if (task instanceof StreamTask streamTask) {
+        InternalProcessorContext<?, ?> context = streamTask.processorContext();
         context.recordMetadata().ifPresent(current -> offsets.put(task.id(), current.offset()));
       }
     }
@@ -225,7 +225,7 @@ final class KafkaInternals {
     Field updaterField = field(client.getClass(), "metadataUpdater");
     Object updater = read(client, updaterField);
     InvocationHandler filter =
-        (proxy, method, args) ->
+        (_, method, args) ->
             method.getName().equals("handleServerDisconnect")
                     && router.hidesDisconnect((String) args[1], ((Optional<?>) args[2]).isPresent())
                 ? null

@@ -3,7 +3,6 @@ package io.headgate.streams;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.Topology;
 
 /**
@@ -30,7 +29,7 @@ final class KnownCluster {
     sourceTopics =
         topology.subtopologies().stream()
             .flatMap(subtopology -> subtopology.sourceTopics().stream())
-            .collect(Collectors.toUnmodifiableList());
+            .toList();
   }
 
   synchronized List<String> sourceTopics() {

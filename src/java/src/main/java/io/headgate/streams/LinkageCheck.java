@@ -1,16 +1,21 @@
 package io.headgate.streams;
 
-import java.io.ByteArrayInputStream;
 import java.io.FileNotFoundException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.lang.classfile.ClassFile;
+import java.lang.classfile.constantpool.ClassEntry;
+import java.lang.classfile.constantpool.MemberRefEntry;
+import java.lang.classfile.constantpool.PoolEntry;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodType;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -43,6 +48,12 @@ final class LinkageCheck {
   /** The names that Kafka lacks. There is no value if the library cannot read its class files. */
   static final Optional<Set<String>> MISSING = new LinkageCheck().run();
 
+  /** A field, a method or a constructor. Its descriptor is, for example, {@code (J)V}. */
+  private record Reference(String owner, String name, String descriptor) {}
+
+  /** What a class file names. Classes are named as for {@link Class#forName}. */
+  private record ConstantPool(List<String> classes, List<Reference> references) {}
+
   /** The library's classes, by name. */
   private final Map<String, ConstantPool> pools = new HashMap<>();
 
@@ -72,7 +83,7 @@ final class LinkageCheck {
   private Optional<Set<String>> run() {
     try {
       read(Headgate.class.getName());
-    } catch (IOException | SecurityException e) {
+    } catch (IOException | IllegalArgumentException | SecurityException e) {
       LoggerFactory.getLogger(Headgate.class).debug("The library cannot read its classes.", e);
       return Optional.empty();
     }
@@ -99,16 +110,35 @@ final class LinkageCheck {
       if (file == null) {
         throw new FileNotFoundException(path);
       }
-      pools.put(className, new ConstantPool(new ByteArrayInputStream(file.readAllBytes())));
+      pools.put(className, parse(file.readAllBytes()));
     }
     for (String other : pools.get(className).classes) {
       read(other);
     }
   }
 
+  /** Throws an {@code IllegalArgumentException} for a malformed file. */
+  private static ConstantPool parse(byte[] classFile) {
+    ConstantPool pool = new ConstantPool(new ArrayList<>(), new ArrayList<>());
+    for (PoolEntry entry : ClassFile.of().parse(classFile).constantPool()) {
+      if (entry instanceof ClassEntry type) {
+        pool.classes.add(nameOf(type));
+      } else if (entry instanceof MemberRefEntry member) {
+        pool.references.add(
+            new Reference(
+                nameOf(member.owner()), member.name().stringValue(), member.type().stringValue()));
+      }
+    }
+    return pool;
+  }
+
+  private static String nameOf(ClassEntry type) {
+    return type.asInternalName().replace('/', '.');
+  }
+
   private void checkClass(String className, ConstantPool pool) {
     pool.classes.stream().filter(LinkageCheck::isKafka).forEach(this::load);
-    for (ConstantPool.Reference reference : pool.references) {
+    for (Reference reference : pool.references) {
       if (isKafka(reference.owner) && !isUnused(reference)) {
         checkReference(reference);
       }
@@ -121,7 +151,7 @@ final class LinkageCheck {
   }
 
   /** Whether this is the constructor of a request that {@link Requests#copy} does not call. */
-  private static boolean isUnused(ConstantPool.Reference reference) {
+  private static boolean isUnused(Reference reference) {
     return reference.name.equals("<init>")
         && reference.owner.endsWith(".ClientRequest")
         && Requests.CONSTRUCTOR_WITH_INSTANCE_ID != null;
@@ -136,7 +166,7 @@ final class LinkageCheck {
   private Optional<Class<?>> load(String className) {
     try {
       return Optional.of(Class.forName(className, false, LOADER));
-    } catch (ClassNotFoundException e) {
+    } catch (ClassNotFoundException _) {
       missing.add(className);
       return Optional.empty();
     }
@@ -152,7 +182,7 @@ final class LinkageCheck {
     }
   }
 
-  private void checkReference(ConstantPool.Reference reference) {
+  private void checkReference(Reference reference) {
     String name = reference.owner + "." + reference.name;
     Optional<Class<?>> owner =
         checked.add(name + reference.descriptor) ? load(reference.owner) : Optional.empty();
@@ -200,7 +230,7 @@ final class LinkageCheck {
     try {
       resolution.run();
       return true;
-    } catch (ReflectiveOperationException e) {
+    } catch (ReflectiveOperationException _) {
       return false;
     }
   }

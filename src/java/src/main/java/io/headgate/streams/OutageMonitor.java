@@ -134,7 +134,7 @@ final class OutageMonitor {
 
   private static void addGauge(
       Metrics metrics, String name, String description, BooleanSupplier value) {
-    Measurable measurable = (config, nowMs) -> value.getAsBoolean() ? 1 : 0;
+    Measurable measurable = (_, _) -> value.getAsBoolean() ? 1 : 0;
     metrics.addMetric(metrics.metricName(name, METRIC_GROUP, description), measurable);
   }
 }

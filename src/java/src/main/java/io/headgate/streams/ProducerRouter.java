@@ -60,41 +60,34 @@ final class ProducerRouter extends Router {
   @Override
   public Object invoke(Object proxy, Method method, Object[] args) throws Throwable {
     Object result = super.invoke(proxy, method, args);
-    switch (method.getName()) {
-      case "ready":
-        return (Boolean) result && !holdsWrites();
-      case "pollDelayMs":
-        return holdsWrites() ? RETRY_MS : result;
-      case "inFlightRequestCount":
-        return (Integer) result + (args == null ? waitingCount() : 0);
-      default:
-        return result;
-    }
+    return switch (method.getName()) {
+      case "ready" -> (Boolean) result && !holdsWrites();
+      case "pollDelayMs" -> holdsWrites() ? RETRY_MS : result;
+      case "inFlightRequestCount" -> (Integer) result + (args == null ? waitingCount() : 0);
+      default -> result;
+    };
   }
 
   @Override
   void route(ClientRequest request, long nowMs) {
     switch (request.apiKey()) {
-      case PRODUCE:
+      case PRODUCE -> {
         // Kafka Streams handles this error as the loss of its tasks.
         if (isTransactional && !member.state().isInGroup()) {
           respond(Requests.error(request, Errors.INVALID_PRODUCER_EPOCH, nowMs));
         } else {
           client.send(request, nowMs);
         }
-        break;
-      case TXN_OFFSET_COMMIT:
+      }
+      case TXN_OFFSET_COMMIT -> {
         if (!member.state().isInGroup()) {
           respond(Requests.error(request, Errors.PRODUCER_FENCED, nowMs));
         } else {
           commitOffsets(request, nowMs);
         }
-        break;
-      case END_TXN:
-        endTransaction(request, nowMs);
-        break;
-      default:
-        client.send(request, nowMs);
+      }
+      case END_TXN -> endTransaction(request, nowMs);
+      default -> client.send(request, nowMs);
     }
   }
 

@@ -35,7 +35,7 @@ final class Requests {
           boolean.class,
           int.class,
           RequestCompletionHandler.class);
-    } catch (NoSuchMethodException e) {
+    } catch (NoSuchMethodException _) {
       return null;
     }
   }

@@ -65,22 +65,20 @@ abstract class Router implements InvocationHandler {
 
   @Override
   public Object invoke(Object proxy, Method method, Object[] args) throws Throwable {
-    switch (method.getName()) {
-      case "send":
+    return switch (method.getName()) {
+      case "send" -> {
         send((ClientRequest) args[0], (Long) args[1]);
-        return null;
-      case "poll":
-        return poll((Long) args[0], (Long) args[1]);
-      case "ready":
-      case "isReady":
-        return isGroupCoordinator((Node) args[0])
-            || (Boolean) KafkaInternals.forward(client, method, args);
-      case "hasInFlightRequests":
-        return args == null && waitingCount() > 0
-            || (Boolean) KafkaInternals.forward(client, method, args);
-      default:
-        return KafkaInternals.forward(client, method, args);
-    }
+        yield null;
+      }
+      case "poll" -> poll((Long) args[0], (Long) args[1]);
+      case "ready", "isReady" ->
+          isGroupCoordinator((Node) args[0])
+              || (Boolean) KafkaInternals.forward(client, method, args);
+      case "hasInFlightRequests" ->
+          args == null && waitingCount() > 0
+              || (Boolean) KafkaInternals.forward(client, method, args);
+      default -> KafkaInternals.forward(client, method, args);
+    };
   }
 
   /**

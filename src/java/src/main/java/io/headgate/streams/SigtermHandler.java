@@ -65,7 +65,7 @@ final class SigtermHandler implements InvocationHandler {
   private synchronized void callPrevious(Method handle, Object[] args) {
     try {
       handle.invoke(previous, args);
-    } catch (ReflectiveOperationException | RuntimeException e) {
+    } catch (ReflectiveOperationException | RuntimeException _) {
       // The handler has failed, or is a native one, which Java cannot call.
       System.exit(EXIT_CODE);
     }

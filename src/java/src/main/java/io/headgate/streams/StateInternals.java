@@ -120,14 +120,13 @@ final class StateInternals {
     Map<String, Map<String, String>> topicConfigs = new HashMap<>();
     topology
         .subtopologies()
-        .forEach(
-            (name, subtopology) -> {
-              int id = Integer.parseInt(name);
-              subtopologies.put(id, topologies.buildSubtopology(new TaskId(id, 0)));
-              subtopology
-                  .stateChangelogTopics()
-                  .forEach((topic, info) -> topicConfigs.put(topic, info.topicConfigs()));
-            });
+        .forEach((name, subtopology) -> {
+          int id = Integer.parseInt(name);
+          subtopologies.put(id, topologies.buildSubtopology(new TaskId(id, 0)));
+          subtopology
+              .stateChangelogTopics()
+              .forEach((topic, info) -> topicConfigs.put(topic, info.topicConfigs()));
+        });
     ProcessorTopology global = hasGlobalStores() ? topologies.globalTaskTopology() : null;
     return new StoreSurvey(subtopologies, global, topicConfigs);
   }
@@ -149,28 +148,22 @@ final class StateInternals {
             (partition, name) -> managerOf.apply(partition).store(name));
     FetchInternals.listen(consumer, guard);
     InvocationHandler guardedConsumer =
-        (proxy, method, args) -> {
+        (_, method, args) -> {
           switch (method.getName()) {
-            case "poll":
+            case "poll" -> {
               return guard.poll(() -> consumer.poll((Duration) args[0]));
-            case "assign":
-              guard.assigning((Collection<TopicPartition>) args[0]);
-              break;
-            case "unsubscribe":
-              guard.assigning(List.of());
-              break;
-            case "seek":
-              guard.seeking((TopicPartition) args[0], (Long) args[1]);
-              break;
-            case "seekToBeginning":
-              ((Collection<TopicPartition>) args[0]).forEach(each -> guard.seeking(each, 0));
-              break;
-            default:
+            }
+            case "assign" -> guard.assigning((Collection<TopicPartition>) args[0]);
+            case "unsubscribe" -> guard.assigning(List.of());
+            case "seek" -> guard.seeking((TopicPartition) args[0], (Long) args[1]);
+            case "seekToBeginning" ->
+                ((Collection<TopicPartition>) args[0]).forEach(each -> guard.seeking(each, 0));
+            default -> {}
           }
           return forward(consumer, method, args);
         };
     InvocationHandler guardedAdmin =
-        (proxy, method, args) -> {
+        (_, method, args) -> {
           Object result = forward(admin, method, args);
           if (method.getName().equals("listOffsets")) {
             guard.awaitLookups(

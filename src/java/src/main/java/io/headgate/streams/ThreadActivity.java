@@ -27,12 +27,11 @@ final class ThreadActivity {
 
   /** A sample waits for a lock of Kafka, so it is not taken on the thread that drains. */
   private static final Executor SAMPLERS =
-      Executors.newCachedThreadPool(
-          task -> {
-            Thread thread = new Thread(task, "headgate-sampler");
-            thread.setDaemon(true);
-            return thread;
-          });
+      Executors.newCachedThreadPool(task -> {
+        Thread thread = new Thread(task, "headgate-sampler");
+        thread.setDaemon(true);
+        return thread;
+      });
 
   private final LongSupplier monotonicMs;
   private final Executor samplers;
@@ -99,7 +98,7 @@ final class ThreadActivity {
           < (requestedAtMs < resultExpiresAtMs ? busyUntilMs : requestedAtMs + RECORD_MAX_MS);
     }
     resultExpiresAtMs = nowMs + RECORD_MAX_MS;
-    Map<?, Long> offsets = sample.exceptionally(failure -> sampledOffsets).join();
+    Map<?, Long> offsets = sample.exceptionally(_ -> sampledOffsets).join();
     sample = null;
     if (!offsets.equals(sampledOffsets)) {
       sampledOffsets = offsets;

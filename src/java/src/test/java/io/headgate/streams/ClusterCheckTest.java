@@ -43,7 +43,7 @@ final class ClusterCheckTest extends RoutedClients {
     network.servers.put("hg1", FakeNetwork.standalone());
     send(consumer, heartbeat(0));
     advance(3_000);
-    assertEquals("hg2", network.sent.get(0).host);
+    assertEquals("hg2", network.sent.getFirst().host);
   }
 
   @Test
@@ -180,7 +180,7 @@ final class ClusterCheckTest extends RoutedClients {
 
   @Test
   void checksAGatewayThatNamesItsClusterAfterOneThatDidNot() {
-    network.servers.replaceAll((host, versions) -> FakeNetwork.gatewayWithoutClusterId());
+    network.servers.replaceAll((_, _) -> FakeNetwork.gatewayWithoutClusterId());
     accept(0, 1, "first");
     restartFor("other");
     assertWaits(heartbeatIsSent(1));

@@ -40,13 +40,12 @@ final class DrainExitTest extends RoutedClients {
     Duration timeout = Duration.ofSeconds(mode.equals("slow") ? 2 : 540);
     Runtime.getRuntime()
         .addShutdownHook(new Thread(() -> System.out.println(new Drain("app").await(timeout))));
-    startCallback(
-        () -> {
-          while (mode.equals("slow") || (mode.equals("during") && !Drain.isHeartbeatDue(member))) {
-            LockSupport.parkNanos(10_000_000);
-          }
-          System.exit(0);
-        });
+    startCallback(() -> {
+      while (mode.equals("slow") || (mode.equals("during") && !Drain.isHeartbeatDue(member))) {
+        LockSupport.parkNanos(10_000_000);
+      }
+      System.exit(0);
+    });
     if (!mode.equals("before")) {
       System.exit(0);
     }
@@ -57,7 +56,7 @@ final class DrainExitTest extends RoutedClients {
     Metrics metrics = new Metrics();
     var name = metrics.metricName("callback", "test", Map.of());
     Gauge<Integer> gauge =
-        (config, nowMs) -> {
+        (_, _) -> {
           callback.run();
           return 0;
         };

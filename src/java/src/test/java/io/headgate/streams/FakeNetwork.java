@@ -146,12 +146,12 @@ final class FakeNetwork implements Time {
   final List<Long> checks = new ArrayList<>();
 
   /** Learns of each connection that the library closes. */
-  Consumer<Socket> onClose = socket -> {};
+  Consumer<Socket> onClose = _ -> {};
 
   /** Every connection so far. */
   final List<Socket> sockets = new ArrayList<>();
 
-  Function<Sent, Errors> checkIdentity = check -> this.checkError;
+  Function<Sent, Errors> checkIdentity = _ -> this.checkError;
   Errors checkError = Errors.NONE;
   Errors lookupError = Errors.NONE;
   long nowMs = 1_000_000;
@@ -239,50 +239,40 @@ final class FakeNetwork implements Time {
     @Override
     public Object invoke(Object proxy, Method method, Object[] args) {
       switch (method.getName()) {
-        case "ready":
-        case "isReady":
+        case "ready", "isReady" -> {
           return connect((Node) args[0]);
-        case "send":
-          send((ClientRequest) args[0]);
-          return null;
-        case "poll":
+        }
+        case "send" -> send((ClientRequest) args[0]);
+        case "poll" -> {
           poll();
           return List.of();
-        case "disconnect":
-          disconnect((String) args[0], onClose);
-          return null;
-        case "close":
-          failed.remove(args[0]);
-          return null;
-        default:
+        }
+        case "disconnect" -> disconnect((String) args[0], onClose);
+        case "close" -> failed.remove(args[0]);
+        default -> {
           return query(method, args);
+        }
       }
+      return null;
     }
 
     private Object query(Method method, Object[] args) {
-      switch (method.getName()) {
-        case "leastLoadedNode":
-          return new LeastLoadedNode(BROKER, true);
-        case "connectionFailed":
-          return failed.contains(((Node) args[0]).idString());
-        case "connectionDelay":
-        case "pollDelayMs":
-          return 0L;
-        case "newClientRequest":
-          AbstractRequest.Builder<?> builder = (AbstractRequest.Builder<?>) args[1];
-          RequestCompletionHandler callback = (RequestCompletionHandler) args[5];
-          return new ClientRequest(
-              (String) args[0],
-              builder,
-              ++correlationId,
-              "app",
-              nowMs,
-              true,
-              (int) args[4],
-              callback);
-        default:
-          return method.getReturnType() == boolean.class ? false : null;
-      }
+      return switch (method.getName()) {
+        case "leastLoadedNode" -> new LeastLoadedNode(BROKER, true);
+        case "connectionFailed" -> failed.contains(((Node) args[0]).idString());
+        case "connectionDelay", "pollDelayMs" -> 0L;
+        case "newClientRequest" ->
+            new ClientRequest(
+                (String) args[0],
+                (AbstractRequest.Builder<?>) args[1],
+                ++correlationId,
+                "app",
+                nowMs,
+                true,
+                (int) args[4],
+                (RequestCompletionHandler) args[5]);
+        default -> method.getReturnType() == boolean.class ? false : null;
+      };
     }
 
     private boolean connect(Node node) {
@@ -304,7 +294,7 @@ final class FakeNetwork implements Time {
 
     private void send(ClientRequest outgoing) {
       Socket socket =
-          connections.computeIfAbsent(outgoing.destination(), id -> new Socket(BROKER.host()));
+          connections.computeIfAbsent(outgoing.destination(), _ -> new Socket(BROKER.host()));
       Sent request = new Sent(outgoing, socket);
       socket.unanswered.add(request);
       if (!ANSWERED.contains(request.body.apiKey())) {
@@ -327,7 +317,7 @@ final class FakeNetwork implements Time {
       for (String nodeId : List.copyOf(connections.keySet())) {
         Socket socket = connections.get(nodeId);
         if (socket != null && (!socket.isOpen || hasTimedOut(socket))) {
-          disconnect(nodeId, closed -> {});
+          disconnect(nodeId, _ -> {});
         } else if (socket != null && !frozen.contains(socket.host)) {
           List.copyOf(socket.unanswered).forEach(this::answerIfDue);
         }
@@ -338,7 +328,7 @@ final class FakeNetwork implements Time {
     }
 
     private boolean hasTimedOut(Socket socket) {
-      Sent oldest = socket.unanswered.isEmpty() ? null : socket.unanswered.get(0);
+      Sent oldest = socket.unanswered.isEmpty() ? null : socket.unanswered.getFirst();
       return oldest != null && nowMs - oldest.sentAtMs > oldest.request.requestTimeoutMs();
     }
 
@@ -348,7 +338,7 @@ final class FakeNetwork implements Time {
       }
       if (ANSWERED.contains(sent.body.apiKey())) {
         sent.answer(responseTo(sent));
-      } else if (nowMs >= sent.respondAtMs && sent.socket.unanswered.get(0) == sent) {
+      } else if (nowMs >= sent.respondAtMs && sent.socket.unanswered.getFirst() == sent) {
         sent.answer(sent.response);
       }
     }

@@ -33,7 +33,7 @@ final class HeadgateTest {
           Proxy.newProxyInstance(
               Producer.class.getClassLoader(),
               new Class<?>[] {Producer.class},
-              (proxy, method, args) -> KafkaInternals.forward(producer, method, args));
+              (_, method, args) -> KafkaInternals.forward(producer, method, args));
     }
   }
 
@@ -72,7 +72,7 @@ final class HeadgateTest {
   void rejectsAProducerThatItCannotRoute() {
     assertRejected(
         "Let the client supplier return a KafkaProducer",
-        () -> KafkaInternals.route(new MockProducer<byte[], byte[]>(), client -> null));
+        () -> KafkaInternals.route(new MockProducer<byte[], byte[]>(), _ -> null));
   }
 
   @Test

@@ -82,7 +82,8 @@ final class HeartbeatTimingTest extends RoutedClients {
   void leavesTheConsumerTheCoordinatorThatTheRouterHasNamed() throws Exception {
     FindCoordinatorRequestData lookup = new FindCoordinatorRequestData().setKey("app");
     send(consumer, new FindCoordinatorRequest.Builder(lookup));
-    var named = ((FindCoordinatorResponse) responses.get(0).responseBody()).coordinators().get(0);
+    var named =
+        ((FindCoordinatorResponse) responses.getFirst().responseBody()).coordinators().getFirst();
     setCoordinator(new Node(Integer.MAX_VALUE - named.nodeId(), named.host(), named.port()));
     advance(50);
     assertEquals(Optional.of(named.host()), coordinatorManager.coordinator().map(Node::host));

@@ -22,7 +22,6 @@ import java.util.List;
 import java.util.Properties;
 import java.util.concurrent.Callable;
 import java.util.function.BiFunction;
-import java.util.stream.Collectors;
 import javassist.ClassPool;
 import javassist.CtClass;
 import javassist.CtField;
@@ -50,7 +49,7 @@ final class LinkageCheckTest {
   private final Properties properties = new Properties();
 
   /** Changes the content of a class file, given with its path. Null removes the file. */
-  private BiFunction<String, String, String> alteration = (path, content) -> content;
+  private BiFunction<String, String, String> alteration = (_, content) -> content;
 
   private boolean hidesClassFiles;
 
@@ -66,7 +65,7 @@ final class LinkageCheckTest {
   void startsALaterReleaseWithOneWarning() throws Exception {
     List<String> log = run(CreateApplication.class);
     assertEquals(1, log.size(), log.toString());
-    assertTrue(log.get(0).contains("untested with Kafka Streams 4.5.0"), log.get(0));
+    assertTrue(log.getFirst().contains("untested with Kafka Streams 4.5.0"), log.getFirst());
   }
 
   @Test
@@ -235,7 +234,7 @@ final class LinkageCheckTest {
       Thread.currentThread().setContextClassLoader(context);
       System.setErr(standardError);
     }
-    return log.toString().lines().collect(Collectors.toList());
+    return log.toString().lines().toList();
   }
 
   /** Ends each connection, because a client that closes would wait 30 s for an open request. */
@@ -315,7 +314,7 @@ final class LinkageCheckTest {
       try (var producer = new KafkaProducer<>(properties, bytes, bytes)) {
         KafkaClient client = (KafkaClient) read(read(producer, "sender"), "client");
         ClientRequest request =
-            client.newClientRequest("1", new ApiVersionsRequest.Builder(), 7, true, 9, r -> {});
+            client.newClientRequest("1", new ApiVersionsRequest.Builder(), 7, true, 9, _ -> {});
         ClientRequest copy =
             Requests.copy(request, "1", request.requestBuilder(), request.callback());
         for (var field : ClientRequest.class.getDeclaredFields()) {

@@ -52,7 +52,8 @@ final class OutageMonitorTest extends RoutedClients {
     assertNull(send(consumer, heartbeat(0)));
     assertError(Errors.INVALID_REQUEST);
     String message =
-        ((StreamsGroupHeartbeatResponseData) responses.get(0).responseBody().data()).errorMessage();
+        ((StreamsGroupHeartbeatResponseData) responses.getFirst().responseBody().data())
+            .errorMessage();
     assertTrue(message.startsWith("The server at hg1:1 is not Headgate."), message);
   }
 
@@ -105,7 +106,7 @@ final class OutageMonitorTest extends RoutedClients {
   }
 
   private Object directCommitsWith(ApiVersionsResponseData headgate) {
-    network.servers.replaceAll((host, versions) -> headgate);
+    network.servers.replaceAll((_, _) -> headgate);
     accept(0, 1, "first");
     advance(200);
     return metric("direct-commits-available");

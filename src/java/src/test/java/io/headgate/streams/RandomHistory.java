@@ -104,7 +104,7 @@ final class RandomHistory extends RoutedClients {
     }
     if (isBalanced) {
       String host = SimulatedCluster.HOSTS.get(random.nextInt(2));
-      network.balancers.replaceAll((address, former) -> host);
+      network.balancers.replaceAll((_, _) -> host);
     }
     cluster.lendsIdentity = random.nextInt(4) > 0;
     note(
@@ -123,7 +123,7 @@ final class RandomHistory extends RoutedClients {
     cluster.setMode(heartbeatSocket.host, random.nextBoolean() ? Mode.RETRYING : Mode.CLOSING);
     cluster.setMode(other, Mode.SERVING);
     if (isBalanced) {
-      network.balancers.replaceAll((address, former) -> other);
+      network.balancers.replaceAll((_, _) -> other);
     }
     pass(random.nextInt(90_000));
   }

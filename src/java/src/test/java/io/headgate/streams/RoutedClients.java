@@ -9,7 +9,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
@@ -113,9 +112,7 @@ abstract class RoutedClients {
   List<Integer> tagsOfNextHeartbeat() {
     Sent sent = send(consumer, heartbeat(1));
     sent.answer(Errors.COORDINATOR_LOAD_IN_PROGRESS);
-    return sent.body.data().unknownTaggedFields().stream()
-        .map(RawTaggedField::tag)
-        .collect(Collectors.toList());
+    return sent.body.data().unknownTaggedFields().stream().map(RawTaggedField::tag).toList();
   }
 
   static TxnOffsetCommitResponse txnCommitted() {
@@ -123,7 +120,7 @@ abstract class RoutedClients {
   }
 
   void assertError(Errors error) {
-    ClientResponse response = responses.get(responses.size() - 1);
+    ClientResponse response = responses.getLast();
     assertEquals(Set.of(error), response.responseBody().errorCounts().keySet());
   }
 
@@ -132,7 +129,7 @@ abstract class RoutedClients {
     int count = network.sent.size();
     client.send(network.request(builder, responses::add), network.nowMs);
     advance(200);
-    return network.sent.size() == count ? null : network.sent.get(network.sent.size() - 1);
+    return network.sent.size() == count ? null : network.sent.getLast();
   }
 
   /** Returns the last request that has reached a server in this time, or null. */
@@ -144,7 +141,7 @@ abstract class RoutedClients {
       producer.poll(0, network.nowMs);
     }
     advanceLookups();
-    return network.sent.size() == count ? null : network.sent.get(network.sent.size() - 1);
+    return network.sent.size() == count ? null : network.sent.getLast();
   }
 
   /** A lookup, the probes and the request that waits for them take one poll each. */

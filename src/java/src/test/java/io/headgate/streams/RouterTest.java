@@ -32,7 +32,7 @@ final class RouterTest extends RoutedClients {
     network.frozen.addAll(Set.of("broker", "hg1", "hg2"));
     send(consumer, new FindCoordinatorRequest.Builder(new FindCoordinatorRequestData()));
     Coordinator found =
-        ((FindCoordinatorResponse) responses.get(0).responseBody()).coordinators().get(0);
+        ((FindCoordinatorResponse) responses.getFirst().responseBody()).coordinators().getFirst();
     Node node = new Node(found.nodeId(), found.host(), found.port());
     assertTrue(consumer.ready(node, network.nowMs));
   }
@@ -59,7 +59,7 @@ final class RouterTest extends RoutedClients {
     assertNull(send(consumer, heartbeat(0)));
     assertTrue(consumer.hasInFlightRequests());
     advance(31_000);
-    assertTrue(responses.get(0).wasDisconnected());
+    assertTrue(responses.getFirst().wasDisconnected());
     assertEquals(List.of(), network.sent);
   }
 
@@ -291,7 +291,7 @@ final class RouterTest extends RoutedClients {
   void makesACommitDueOnlyWhileTheMemberIsHeldOrOutsideTheGroup() {
     send(consumer, heartbeat(0));
     assertCommitDue(Member.State.JOINING, true);
-    network.sent.get(0).answer(accepted(1, "first"));
+    network.sent.getFirst().answer(accepted(1, "first"));
     assertCommitDue(Member.State.BORROWING, false);
     rejectIdentity();
     assertCommitDue(Member.State.REJECTED, false);

@@ -163,22 +163,20 @@ final class SigtermDrainTest {
 
   /** Answers one drain of each member with "safe", after the end of the input. */
   private static void startHeadgate(List<Member> members) {
-    startDaemon(
-        () -> {
-          members.forEach(SigtermDrainTest::awaitDrain);
-          System.out.println("both are draining");
-        });
-    startDaemon(
-        () -> {
-          new Scanner(System.in).hasNext();
-          System.out.println("answering");
-          var safe = RoutedClients.accepted(1, "first").data();
-          safe.unknownTaggedFields().add(new RawTaggedField(9_999, new byte[] {1}));
-          for (Member member : members) {
-            awaitDrain(member);
-            Drain.asking(member).accept(safe);
-          }
-        });
+    startDaemon(() -> {
+      members.forEach(SigtermDrainTest::awaitDrain);
+      System.out.println("both are draining");
+    });
+    startDaemon(() -> {
+      new Scanner(System.in).hasNext();
+      System.out.println("answering");
+      var safe = RoutedClients.accepted(1, "first").data();
+      safe.unknownTaggedFields().add(new RawTaggedField(9_999, new byte[] {1}));
+      for (Member member : members) {
+        awaitDrain(member);
+        Drain.asking(member).accept(safe);
+      }
+    });
   }
 
   private static void awaitDrain(Member member) {
@@ -202,7 +200,7 @@ final class SigtermDrainTest {
             : Proxy.newProxyInstance(
                 SigtermDrainTest.class.getClassLoader(),
                 new Class<?>[] {type},
-                (proxy, method, args) -> {
+                (_, _, _) -> {
                   if (mode.equals("own-handler")) {
                     System.exit(7);
                   }

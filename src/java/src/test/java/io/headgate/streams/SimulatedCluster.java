@@ -54,7 +54,7 @@ final class SimulatedCluster {
   private static final int CLOSE_MS = 3_000;
 
   /** Learns of each request that reaches a server, other than the library's lookups and checks. */
-  Consumer<Sent> onRequest = request -> {};
+  Consumer<Sent> onRequest = _ -> {};
 
   Runnable onExpiry = () -> {};
   boolean lendsIdentity = true;
@@ -107,18 +107,17 @@ final class SimulatedCluster {
     network.sent.forEach(onRequest);
     unread.addAll(network.sent);
     network.sent.clear();
-    unread.removeIf(
-        request -> {
-          if (mode(request.host) == Mode.CLOSING) {
-            request.socket.isOpen &= network.nowMs - request.sentAtMs < CLOSE_MS;
-            return !request.socket.isOpen;
-          }
-          boolean isRead = mode(request.host) != Mode.FROZEN;
-          if (isRead && request.socket.isOpen) {
-            request.answerAfter(mode(request.host) == Mode.SLOW ? SLOW_MS : 0, respond(request));
-          }
-          return isRead;
-        });
+    unread.removeIf(request -> {
+      if (mode(request.host) == Mode.CLOSING) {
+        request.socket.isOpen &= network.nowMs - request.sentAtMs < CLOSE_MS;
+        return !request.socket.isOpen;
+      }
+      boolean isRead = mode(request.host) != Mode.FROZEN;
+      if (isRead && request.socket.isOpen) {
+        request.answerAfter(mode(request.host) == Mode.SLOW ? SLOW_MS : 0, respond(request));
+      }
+      return isRead;
+    });
     if (hasMember && network.nowMs - heardAtMs > SESSION_MS) {
       removeMember();
       onExpiry.run();
@@ -144,18 +143,13 @@ final class SimulatedCluster {
     if (error != Errors.NONE) {
       return request.errorResponse(error);
     }
-    switch (request.body.apiKey()) {
-      case OFFSET_FETCH:
-        return new OffsetFetchResponse(new OffsetFetchResponseData(), (short) 9);
-      case OFFSET_COMMIT:
-        return new OffsetCommitResponse(new OffsetCommitResponseData());
-      case TXN_OFFSET_COMMIT:
-        return RoutedClients.txnCommitted();
-      case END_TXN:
-        return new EndTxnResponse(new EndTxnResponseData());
-      default:
-        return new ProduceResponse(new ProduceResponseData());
-    }
+    return switch (request.body.apiKey()) {
+      case OFFSET_FETCH -> new OffsetFetchResponse(new OffsetFetchResponseData(), (short) 9);
+      case OFFSET_COMMIT -> new OffsetCommitResponse(new OffsetCommitResponseData());
+      case TXN_OFFSET_COMMIT -> RoutedClients.txnCommitted();
+      case END_TXN -> new EndTxnResponse(new EndTxnResponseData());
+      default -> new ProduceResponse(new ProduceResponseData());
+    };
   }
 
   private AbstractResponse heartbeat(Sent request) {
@@ -188,13 +182,11 @@ final class SimulatedCluster {
 
   /** Returns null for a request that carries no identity. */
   private static String committerOf(Sent request) {
-    Object data = request.body.data();
-    if (data instanceof OffsetCommitRequestData) {
-      return ((OffsetCommitRequestData) data).memberId();
-    }
-    return data instanceof TxnOffsetCommitRequestData
-        ? ((TxnOffsetCommitRequestData) data).memberId()
-        : null;
+    return switch (request.body.data()) {
+      case OffsetCommitRequestData commit -> commit.memberId();
+      case TxnOffsetCommitRequestData commit -> commit.memberId();
+      default -> null;
+    };
   }
 
   private Errors validate(String memberId) {

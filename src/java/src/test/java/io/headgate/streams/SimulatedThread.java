@@ -65,7 +65,7 @@ final class SimulatedThread {
   /** The client sends a leave without waiting for the heartbeat in flight, and never repeats it. */
   void leave() {
     if (epoch > 0) {
-      submit(clients.consumer, RoutedClients.heartbeat(-1), response -> {});
+      submit(clients.consumer, RoutedClients.heartbeat(-1), _ -> {});
       endMembership();
     }
   }
@@ -156,7 +156,7 @@ final class SimulatedThread {
     writableAtMs = network.nowMs;
     if (random.nextInt(10) == 0) {
       int reached = network.sent.size();
-      submit(producer, RoutedClients.produce(), response -> {});
+      submit(producer, RoutedClients.produce(), _ -> {});
       boolean hasFailed = network.sent.size() == reached;
       assertTrue(
           isTransactional || !hasFailed, "A write without a transaction did not reach the broker");
@@ -202,7 +202,7 @@ final class SimulatedThread {
               } else if (Requests.isSuccess(response)) {
                 onSuccess.run();
               } else if (isTransactional) {
-                submit(client, RoutedClients.endTxn(false), aborted -> {});
+                submit(client, RoutedClients.endTxn(false), _ -> {});
               }
             });
     if (hasFailedWrite || epoch == 0) {

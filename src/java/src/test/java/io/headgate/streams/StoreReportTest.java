@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Set;
-import java.util.stream.Collectors;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.KeyValue;
 import org.apache.kafka.common.protocol.Errors;
@@ -65,7 +64,8 @@ final class StoreReportTest extends RoutedClients {
     member.staysInGroup = true;
     assertNull(send(consumer, heartbeat(-1)));
     assertEquals(
-        -1, ((StreamsGroupHeartbeatResponse) responses.get(0).responseBody()).data().memberEpoch());
+        -1,
+        ((StreamsGroupHeartbeatResponse) responses.getFirst().responseBody()).data().memberEpoch());
     assertError(Errors.NONE);
     assertEquals(Member.State.OUTSIDE, member.state());
   }
@@ -99,6 +99,6 @@ final class StoreReportTest extends RoutedClients {
   }
 
   private static List<String> textOf(List<KeyValue> tags) {
-    return tags.stream().map(tag -> tag.key() + "=" + tag.value()).collect(Collectors.toList());
+    return tags.stream().map(tag -> tag.key() + "=" + tag.value()).toList();
   }
 }

@@ -51,13 +51,10 @@ final class ChangelogLookup {
     // The admin client would ask for the offsets of a missing partition until its timeout.
     CompletableFuture<Set<TopicPartition>> existing =
         CompletableFuture.allOf(descriptions.values().toArray(CompletableFuture<?>[]::new))
-            .handle(
-                (done, failure) ->
-                    partitions.stream().filter(this::exists).collect(Collectors.toSet()));
+            .handle((_, _) -> partitions.stream().filter(this::exists).collect(Collectors.toSet()));
     starts = existing.thenApply(found -> admin.listOffsets(specs(found, OffsetSpec.earliest())));
     ends = existing.thenApply(found -> admin.listOffsets(specs(found, OffsetSpec.latest())));
-    List<TopicPartition> inputs =
-        partitions.stream().filter(this::isTaskInput).collect(Collectors.toList());
+    List<TopicPartition> inputs = partitions.stream().filter(this::isTaskInput).toList();
     ListConsumerGroupOffsetsSpec spec = new ListConsumerGroupOffsetsSpec().topicPartitions(inputs);
     committed =
         inputs.isEmpty()
@@ -72,10 +69,9 @@ final class ChangelogLookup {
     Map<TopicPartition, CompletableFuture<Changelog>> pending = new HashMap<>();
     partitions.forEach(partition -> pending.put(partition, result(partition)));
     return CompletableFuture.allOf(pending.values().toArray(CompletableFuture<?>[]::new))
-        .thenApply(
-            done ->
-                partitions.stream()
-                    .collect(Collectors.toMap(Function.identity(), p -> pending.get(p).join())));
+        .thenApply(_ ->
+            partitions.stream()
+                .collect(Collectors.toMap(Function.identity(), p -> pending.get(p).join())));
   }
 
   CompletableFuture<Changelog> result(TopicPartition partition) {
@@ -92,10 +88,9 @@ final class ChangelogLookup {
     Uuid id = topic == null ? null : topic.topicId();
     String topicId = id == null || id.equals(Uuid.ZERO_UUID) ? null : id.toString();
     return CompletableFuture.allOf(start, end, limit, config)
-        .thenApply(
-            done ->
-                new Changelog(
-                    askedAtMs, topicId, start.join(), end.join(), limit.join(), config.join()));
+        .thenApply(_ ->
+            new Changelog(
+                askedAtMs, topicId, start.join(), end.join(), limit.join(), config.join()));
   }
 
   private CompletableFuture<Long> committedOffset(TopicPartition partition) {
@@ -110,16 +105,15 @@ final class ChangelogLookup {
   private CompletableFuture<Map<String, String>> configsOf(String topic) {
     Store store = survey.storeOf(topic);
     return orNull(configs.get(resourceOf(topic)))
-        .thenApply(
-            config -> {
-              if (config == null) {
-                return store.isChangelogInput ? Map.of() : store.declaredConfigs;
-              }
-              Map<String, String> values = new HashMap<>();
-              config.entries().forEach(entry -> values.put(entry.name(), entry.value()));
-              values.values().removeIf(value -> value == null);
-              return values;
-            });
+        .thenApply(config -> {
+          if (config == null) {
+            return store.isChangelogInput ? Map.of() : store.declaredConfigs;
+          }
+          Map<String, String> values = new HashMap<>();
+          config.entries().forEach(entry -> values.put(entry.name(), entry.value()));
+          values.values().removeIf(value -> value == null);
+          return values;
+        });
   }
 
   private boolean isTaskInput(TopicPartition partition) {
@@ -129,8 +123,7 @@ final class ChangelogLookup {
 
   /** A global topic can be created again with fewer partitions. Its description must be done. */
   private boolean exists(TopicPartition partition) {
-    TopicDescription topic =
-        descriptions.get(partition.topic()).exceptionally(failure -> null).join();
+    TopicDescription topic = descriptions.get(partition.topic()).exceptionally(_ -> null).join();
     return topic != null && partition.partition() < topic.partitions().size();
   }
 
@@ -146,15 +139,14 @@ final class ChangelogLookup {
 
   private static <T> CompletableFuture<T> orNull(KafkaFuture<T> request) {
     CompletableFuture<T> result = new CompletableFuture<>();
-    request.whenComplete(
-        (value, failure) -> {
-          Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
-          if (cause instanceof RetriableException) {
-            result.completeExceptionally(cause);
-          } else {
-            result.complete(value);
-          }
-        });
+    request.whenComplete((value, failure) -> {
+      Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+      if (cause instanceof RetriableException) {
+        result.completeExceptionally(cause);
+      } else {
+        result.complete(value);
+      }
+    });
     return result;
   }
 
@@ -167,6 +159,6 @@ final class ChangelogLookup {
   }
 
   private static Map<TopicPartition, OffsetSpec> specs(Set<TopicPartition> keys, OffsetSpec spec) {
-    return keys.stream().collect(Collectors.toMap(Function.identity(), partition -> spec));
+    return keys.stream().collect(Collectors.toMap(Function.identity(), _ -> spec));
   }
 }

@@ -14,7 +14,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.streams.errors.ProcessorStateException;
 import org.apache.kafka.streams.processor.TaskId;
@@ -67,9 +66,7 @@ final class CopyFolders {
 
   static List<Path> list(Path folder) {
     File[] files = folder.toFile().listFiles();
-    return files == null
-        ? List.of()
-        : Arrays.stream(files).map(File::toPath).collect(Collectors.toList());
+    return files == null ? List.of() : Arrays.stream(files).map(File::toPath).toList();
   }
 
   /** Whether the file has the offsets of a task's stores, or of one of them. */
@@ -113,7 +110,7 @@ final class CopyFolders {
     Path directory = directoryOf(root, task);
     List<Path> entries = new ArrayList<>(list(directory));
     List<Path> doomed =
-        entries.stream().filter(CopyFolders::isCheckpoint).collect(Collectors.toList());
+        new ArrayList<>(entries.stream().filter(CopyFolders::isCheckpoint).toList());
     if (entries.remove(directory.resolve("rocksdb"))) {
       entries.addAll(list(directory.resolve("rocksdb")));
     }

@@ -24,17 +24,7 @@ final class CopyStamp {
   private static final int HEADER_WORDS = 2;
   private static final int SAMPLE_WORDS = 3;
 
-  private static final class Sample {
-    final long atMs;
-    final long endOffset;
-    final long retentionMs;
-
-    Sample(long atMs, long endOffset, long retentionMs) {
-      this.atMs = atMs;
-      this.endOffset = endOffset;
-      this.retentionMs = retentionMs;
-    }
-
+  private record Sample(long atMs, long endOffset, long retentionMs) {
     /** The margin of an eighth allows for clocks that differ, and for the time of a restoration. */
     boolean isValid(long nowMs, long currentRetentionMs) {
       long shorterMs = Math.min(retentionMs, currentRetentionMs);
@@ -94,10 +84,9 @@ final class CopyStamp {
     return offset >= changelog.checkedUpTo
         || !changelog.mayBeCompacted()
         || samples.stream()
-            .anyMatch(
-                sample ->
-                    offset >= sample.endOffset - 1
-                        && sample.isValid(nowMs, changelog.deleteRetentionMs));
+            .anyMatch(sample ->
+                offset >= sample.endOffset - 1
+                    && sample.isValid(nowMs, changelog.deleteRetentionMs));
   }
 
   String format() {

@@ -72,9 +72,8 @@ public final class GlobalCheck implements FetchListener {
       return;
     }
     Map<TopicPartition, Long> offsets = GlobalOffsets.read(copies.root, copies.survey, stamped);
-    offsets.forEach(
-        (partition, offset) ->
-            copies.saveIfAhead(partition, offset, changelogs.get(partition), CLOSED));
+    offsets.forEach((partition, offset) ->
+        copies.saveIfAhead(partition, offset, changelogs.get(partition), CLOSED));
     for (Map.Entry<TopicPartition, Long> entry : offsets.entrySet()) {
       TopicPartition partition = entry.getKey();
       long gap = findGap(partition, entry.getValue(), changelogs.get(partition));

@@ -39,25 +39,14 @@ public final class LocalCopies {
   private final boolean isExactlyOnce;
   private volatile long expiredAtMs;
 
-  /** The state directory of a KafkaStreams. */
-  public static final class Directory {
-    final Path root;
-    final Object lock;
-    final Map<TaskId, Thread> owners;
-
-    /**
-     * Describes the directory.
-     *
-     * @param root the directory of the application
-     * @param lock the monitor without which no thread can lock a task
-     * @param owners the thread that has locked each open task
-     */
-    public Directory(Path root, Object lock, Map<TaskId, Thread> owners) {
-      this.root = root;
-      this.lock = lock;
-      this.owners = owners;
-    }
-  }
+  /**
+   * The state directory of a KafkaStreams.
+   *
+   * @param root the directory of the application
+   * @param lock the monitor without which no thread can lock a task
+   * @param owners the thread that has locked each open task
+   */
+  public record Directory(Path root, Object lock, Map<TaskId, Thread> owners) {}
 
   /**
    * Finishes the deletions of an earlier run. Kafka must not have opened any store yet.
@@ -79,11 +68,11 @@ public final class LocalCopies {
     this.survey = survey;
     this.isExactlyOnce = isExactlyOnce;
     mayBeWiped = isMovable;
-    root = directory.root;
+    root = directory.root();
     lookUp = partitions -> new ChangelogLookup(admin, groupId, survey, partitions);
     stamps = new StampFiles(root, survey);
-    folders = new CopyFolders(root, survey, stamps, directory.lock, directory.owners);
-    sampler = new StampSampler(survey, stamps, directory.owners, admin, lookUp);
+    folders = new CopyFolders(root, survey, stamps, directory.lock(), directory.owners());
+    sampler = new StampSampler(survey, stamps, directory.owners(), admin, lookUp);
     setAside = new SetAsideCopies(root);
     folders.sweep();
   }

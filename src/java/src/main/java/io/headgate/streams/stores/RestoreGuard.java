@@ -94,7 +94,7 @@ public final class RestoreGuard implements FetchListener {
       }
     } catch (ExecutionException e) {
       // Kafka tries again at once, but the lookup of a missing topic fails at once too.
-      endOffsets.toCompletionStage().toCompletableFuture().exceptionally(failure -> null).join();
+      endOffsets.toCompletionStage().toCompletableFuture().exceptionally(_ -> null).join();
       Utils.sleep(RETRY_MS);
       throw new TimeoutException("Cannot check the local copies of " + checks.keySet(), e);
     } catch (InterruptedException e) {
@@ -229,22 +229,20 @@ public final class RestoreGuard implements FetchListener {
 
   private void repeatFailedLookups() {
     Set<TaskId> tasks = new HashSet<>();
-    readings.forEach(
-        (partition, reading) -> {
-          if (reading.isPending()
-              && reading.check.lookup.isCompletedExceptionally()
-              && System.nanoTime() - reading.check.startedAtNanos
-                  > TimeUnit.MILLISECONDS.toNanos(RETRY_MS)) {
-            tasks.add(copies.survey.taskOf(partition));
-          }
-        });
+    readings.forEach((partition, reading) -> {
+      if (reading.isPending()
+          && reading.check.lookup.isCompletedExceptionally()
+          && System.nanoTime() - reading.check.startedAtNanos
+              > TimeUnit.MILLISECONDS.toNanos(RETRY_MS)) {
+        tasks.add(copies.survey.taskOf(partition));
+      }
+    });
     Map<TaskId, Check> checks = lookUp(tasks);
-    readings.forEach(
-        (partition, reading) -> {
-          if (reading.isPending()) {
-            reading.check = checks.getOrDefault(copies.survey.taskOf(partition), reading.check);
-          }
-        });
+    readings.forEach((partition, reading) -> {
+      if (reading.isPending()) {
+        reading.check = checks.getOrDefault(copies.survey.taskOf(partition), reading.check);
+      }
+    });
   }
 
   /**
@@ -264,11 +262,10 @@ public final class RestoreGuard implements FetchListener {
     }
     positions.values().removeIf(position -> position < 0);
     Map<TaskId, Check> checks = startChecks(positions.keySet(), Map.of());
-    positions.forEach(
-        (partition, position) ->
-            readings
-                .get(partition)
-                .begin(checks.get(copies.survey.taskOf(partition)), position, nowMs));
+    positions.forEach((partition, position) ->
+        readings
+            .get(partition)
+            .begin(checks.get(copies.survey.taskOf(partition)), position, nowMs));
   }
 
   /**
@@ -281,7 +278,7 @@ public final class RestoreGuard implements FetchListener {
     }
     TaskId task = copies.survey.taskOf(partition);
     Map<TopicPartition, Changelog> changelogs =
-        lookUp(Set.of(task)).get(task).lookup.exceptionally(failure -> null).join();
+        lookUp(Set.of(task)).get(task).lookup.exceptionally(_ -> null).join();
     if (changelogs != null && !copies.rejectIfRecreated(task, changelogs, () -> flush(partition))) {
       copies.saveIfAhead(partition, offset, changelogs.get(partition), () -> flush(partition));
     }
@@ -369,7 +366,7 @@ public final class RestoreGuard implements FetchListener {
   static long positionOf(Consumer<?, ?> consumer, TopicPartition partition) {
     try {
       return consumer.position(partition, Duration.ZERO);
-    } catch (KafkaException e) {
+    } catch (KafkaException _) {
       return -1;
     }
   }

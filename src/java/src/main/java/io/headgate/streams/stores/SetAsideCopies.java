@@ -93,7 +93,7 @@ final class SetAsideCopies {
       if (!source.toString().endsWith(".sst") || !link(source, target)) {
         Files.copy(source, target);
       }
-    } catch (NoSuchFileException e) {
+    } catch (NoSuchFileException _) {
       LOG.debug("RocksDB has deleted {} during the snapshot.", source);
     }
   }
@@ -103,7 +103,7 @@ final class SetAsideCopies {
     try {
       Files.createLink(target, source);
       return true;
-    } catch (IOException | UnsupportedOperationException e) {
+    } catch (IOException | UnsupportedOperationException _) {
       return false;
     }
   }

@@ -47,7 +47,7 @@ final class StampFiles {
         warnOnce("The stamp " + file + " is damaged");
       }
       return stamp;
-    } catch (NoSuchFileException e) {
+    } catch (NoSuchFileException _) {
       return null;
     } catch (IOException e) {
       warnOnce("Cannot read the stamp " + file + " (" + e + ")");

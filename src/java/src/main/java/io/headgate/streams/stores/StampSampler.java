@@ -78,17 +78,15 @@ final class StampSampler {
   private synchronized void tick(long nowMs) {
     findGlobalPartitions(nowMs);
     Map<TopicPartition, Schedule> due = new HashMap<>();
-    schedules.forEach(
-        (partition, schedule) -> {
-          TaskId task = survey.taskOf(partition);
-          Thread owner =
-              task.equals(StoreSurvey.GLOBAL) ? Thread.currentThread() : owners.get(task);
-          if (owner == null) {
-            schedules.remove(partition, schedule);
-          } else if (owner == Thread.currentThread() && advance(partition, schedule, nowMs)) {
-            due.put(partition, schedule);
-          }
-        });
+    schedules.forEach((partition, schedule) -> {
+      TaskId task = survey.taskOf(partition);
+      Thread owner = task.equals(StoreSurvey.GLOBAL) ? Thread.currentThread() : owners.get(task);
+      if (owner == null) {
+        schedules.remove(partition, schedule);
+      } else if (owner == Thread.currentThread() && advance(partition, schedule, nowMs)) {
+        due.put(partition, schedule);
+      }
+    });
     if (!due.isEmpty()) {
       ChangelogLookup lookup = lookUp.apply(new HashSet<>(due.keySet()));
       due.forEach((partition, schedule) -> schedule.lookup = lookup.result(partition));
@@ -122,7 +120,7 @@ final class StampSampler {
     admin
         .describeTopics(Set.copyOf(globalTopics))
         .topicNameValues()
-        .forEach((topic, request) -> request.thenApply(this::openGlobal));
+        .forEach((_, request) -> request.thenApply(this::openGlobal));
   }
 
   private boolean openGlobal(TopicDescription topic) {

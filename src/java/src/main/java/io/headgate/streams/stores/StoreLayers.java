@@ -51,9 +51,8 @@ final class StoreLayers {
     for (Object value : fieldValues(layer)) {
       if (value instanceof StateStore || isSegments(value)) {
         visit(value);
-      } else if (value instanceof Map && isSegments(layer)) {
-        ((Map<?, ?>) value)
-            .values().stream().filter(StateStore.class::isInstance).forEach(this::visit);
+      } else if (value instanceof Map<?, ?> segments && isSegments(layer)) {
+        segments.values().stream().filter(StateStore.class::isInstance).forEach(this::visit);
       }
     }
   }

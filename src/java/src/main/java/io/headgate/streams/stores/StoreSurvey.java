@@ -33,9 +33,8 @@ public final class StoreSurvey {
       Map<Integer, ProcessorTopology> subtopologies,
       ProcessorTopology global,
       Map<String, Map<String, String>> topicConfigs) {
-    subtopologies.forEach(
-        (id, topology) ->
-            topology.stateStores().forEach(s -> add(new Store(s, id, topology, topicConfigs))));
+    subtopologies.forEach((id, topology) ->
+        topology.stateStores().forEach(s -> add(new Store(s, id, topology, topicConfigs))));
     if (global != null) {
       int id = GLOBAL.subtopology();
       global.globalStateStores().forEach(s -> add(new Store(s, id, global, Map.of())));
@@ -90,7 +89,7 @@ public final class StoreSurvey {
   List<Store> persistentStoresOf(TaskId task) {
     return stores.stream()
         .filter(store -> store.isPersistent && store.subtopology == task.subtopology())
-        .collect(Collectors.toList());
+        .toList();
   }
 
   /** Returns the changelogs of a task's persistent stores, or partition 0 of the global ones. */

@@ -74,7 +74,7 @@ final class FakeInstance {
             Proxy.newProxyInstance(
                 Admin.class.getClassLoader(),
                 new Class<?>[] {Admin.class},
-                (proxy, method, args) -> request(method.getName(), args == null ? null : args[0]));
+                (_, method, args) -> request(method.getName(), args == null ? null : args[0]));
     LocalCopies.Directory directory = new LocalCopies.Directory(root, new Object(), owners);
     copies =
         new LocalCopies(
@@ -87,7 +87,7 @@ final class FakeInstance {
   }
 
   static Topology topology(StoreBuilder<?>... stores) {
-    Processor<Object, Object, Void, Void> unused = record -> {};
+    Processor<Object, Object, Void, Void> unused = _ -> {};
     Topology topology = new Topology().addSource("source", "in");
     topology.addProcessor("processor", () -> unused::process, "source");
     for (StoreBuilder<?> store : stores) {
@@ -147,7 +147,7 @@ final class FakeInstance {
       case "describeConfigs":
         Config config = new Config(List.of(new ConfigEntry("cleanup.policy", policy)));
         Collection<ConfigResource> resources = (Collection<ConfigResource>) argument;
-        return new DescribeConfigsResult(futures(method, resources, resource -> config)) {};
+        return new DescribeConfigsResult(futures(method, resources, _ -> config)) {};
       case "listOffsets":
         Map<TopicPartition, OffsetSpec> specs = (Map<TopicPartition, OffsetSpec>) argument;
         return new ListOffsetsResult(futures(method, specs.keySet(), p -> offset(specs.get(p))));

@@ -10,7 +10,6 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.junit.jupiter.api.Test;
@@ -92,7 +91,7 @@ final class GapFinderTest {
   private static List<ConsumerRecord<String, String>> records(long... offsets) {
     return Arrays.stream(offsets)
         .mapToObj(offset -> new ConsumerRecord<>("log", 2, offset, "key", "value"))
-        .collect(Collectors.toList());
+        .toList();
   }
 
   private static ByteBuffer marker(long offset) {

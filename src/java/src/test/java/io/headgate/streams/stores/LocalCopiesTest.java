@@ -16,7 +16,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
@@ -62,7 +61,7 @@ class LocalCopiesTest {
     instance.copies.maintain();
     return Stream.of("rows", "other")
         .filter(name -> Files.exists(instance.fileOf(name, 0)))
-        .collect(Collectors.toList());
+        .toList();
   }
 
   @Test

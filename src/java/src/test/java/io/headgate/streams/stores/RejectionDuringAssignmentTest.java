@@ -48,7 +48,7 @@ final class RejectionDuringAssignmentTest {
     try (ServerSocket silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress());
         KafkaStreams streams = create(instance, folder, "127.0.0.1:" + silent.getLocalPort())) {
       streams.start();
-      Object thread = ((List<?>) read(streams, "threads")).get(0);
+      Object thread = ((List<?>) read(streams, "threads")).getFirst();
       Object network =
           read(thread, "mainConsumer", "delegate", "applicationEventHandler", "networkThread");
       var member =
@@ -144,7 +144,7 @@ final class RejectionDuringAssignmentTest {
       Field field = fieldOf(value.getClass(), name);
       field.setAccessible(true);
       value = field.get(value);
-      value = value instanceof Optional ? ((Optional<?>) value).orElseThrow() : value;
+      value = value instanceof Optional<?> optional ? optional.orElseThrow() : value;
     }
     return value;
   }
@@ -152,7 +152,7 @@ final class RejectionDuringAssignmentTest {
   private static Field fieldOf(Class<?> type, String name) {
     try {
       return type.getDeclaredField(name);
-    } catch (NoSuchFieldException e) {
+    } catch (NoSuchFieldException _) {
       return fieldOf(type.getSuperclass(), name);
     }
   }

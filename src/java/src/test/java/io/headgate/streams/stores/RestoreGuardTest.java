@@ -51,9 +51,7 @@ class RestoreGuardTest {
   @BeforeEach
   void createGuard() throws Exception {
     instance = new FakeInstance(root, false, store("rows"));
-    guard =
-        new RestoreGuard(
-            instance.copies, consumer, partition -> STAMPED_END, (partition, name) -> openStore);
+    guard = new RestoreGuard(instance.copies, consumer, _ -> STAMPED_END, (_, _) -> openStore);
   }
 
   private void assign(TopicPartition... partitions) {
@@ -267,7 +265,7 @@ class RestoreGuardTest {
     assertRejects(ROWS);
     assertEquals(1, CopyFolders.list(root.resolve("headgate-set-aside")).size());
     consumer.unsubscribe();
-    guard = new RestoreGuard(instance.copies, consumer, partition -> 0, (partition, name) -> null);
+    guard = new RestoreGuard(instance.copies, consumer, _ -> 0, (_, _) -> null);
     assign(ROWS);
     seek(ROWS, 0);
     offer(ROWS, 7, 80);
