@@ -12,6 +12,7 @@ import {
   oracleHome,
   oracleScript,
   projectRoot,
+  QUIET_JVM,
   SHORT_LIVED_JVM,
 } from '../../test/support/oracle.ts';
 import { Host } from './host.ts';
@@ -46,6 +47,7 @@ const BROKER_SETTINGS = [
   `group.initial.rebalance.delay.ms=${INITIAL_DELAY_MS}`,
 ];
 const HOST_JVM = [
+  ...QUIET_JVM,
   ...fixedHeap('4g'),
   '-Dorg.slf4j.simpleLogger.showDateTime=true',
   '-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS',

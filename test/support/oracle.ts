@@ -24,8 +24,15 @@ export const oracleHome =
   process.env['ORACLE_HOME'] ??
   join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'kafka-oracle');
 
+/** Without these, Java warns when RocksDB or a compression codec loads, or uses `sun.misc.Unsafe`. */
+export const QUIET_JVM = [
+  '--enable-native-access=ALL-UNNAMED',
+  '--sun-misc-unsafe-memory-access=allow',
+];
+
 /** A short-lived JVM needs about half the CPU without the optimizing compiler and the verifier. */
 export const SHORT_LIVED_JVM = [
+  ...QUIET_JVM,
   '-XX:TieredStopAtLevel=1',
   '-XX:+UseSerialGC',
   '-XX:+UnlockDiagnosticVMOptions',
