@@ -25,15 +25,7 @@ type Watch = {
   offsetSum?: bigint | undefined;
   /** Whether the sessions have been extended because the group seems to be running. */
   isCutOff: boolean;
-  /** When an inherited placeholder is next looked up, even if the members are heard. */
-  placeholderDueAtMs: number;
 };
-
-/**
- * An inherited placeholder sends no heartbeats. This gateway must still notice its replacement while
- * the deployment that has replaced it withholds the tasks.
- */
-const PLACEHOLDER_CHECK_MS = 25_000;
 
 /**
  * Keeps the borrowers of a group that is cut off as a whole, as when a load balancer fails. They
@@ -73,12 +65,7 @@ export class CutOffGroups implements ShardWatcher {
 
   #watch(groupId: string): void {
     const heardAtMs = this.#deps.clock.monotonicMs();
-    const watch: Watch = {
-      heardAtMs,
-      cancelTimer: () => {},
-      isCutOff: false,
-      placeholderDueAtMs: heardAtMs,
-    };
+    const watch: Watch = { heardAtMs, cancelTimer: () => {}, isCutOff: false };
     this.#watches.set(groupId, watch);
     this.#schedule(groupId, watch);
   }
@@ -92,14 +79,8 @@ export class CutOffGroups implements ShardWatcher {
         return;
       }
       this.#schedule(groupId, watch);
-      const nowMs = clock.monotonicMs();
-      const isSilent = hasMissedHeartbeat(nowMs - watch.heardAtMs, { heartbeatIntervalMs });
-      if (loans.isInherited(groupId) && (isSilent || nowMs >= watch.placeholderDueAtMs)) {
-        watch.placeholderDueAtMs = nowMs + PLACEHOLDER_CHECK_MS;
-        // A failed check is repeated when the next one is due.
-        this.#checkPlaceholder(groupId).catch(() => {});
-      }
-      if (isSilent) void this.#check(groupId, watch, heartbeatIntervalMs);
+      if (hasMissedHeartbeat(clock.monotonicMs() - watch.heardAtMs, { heartbeatIntervalMs }))
+        void this.#check(groupId, watch, heartbeatIntervalMs);
     });
   }
 
@@ -109,6 +90,8 @@ export class CutOffGroups implements ShardWatcher {
    */
   async #check(groupId: string, watch: Watch, timeoutMs: number): Promise<void> {
     const { heardAtMs, offsetSum: previous } = watch;
+    // A failed check is repeated with the next sample.
+    if (this.#deps.loans.isInherited(groupId)) this.#checkPlaceholder(groupId).catch(() => {});
     const reading = readOffsetSum(this.#deps.upstream, groupId).catch(() => undefined);
     const offsetSum = await withTimeout(this.#deps.clock, timeoutMs, reading);
     if (watch.heardAtMs !== heardAtMs || (offsetSum !== undefined && offsetSum === previous))

@@ -64,6 +64,18 @@ describe('members whose group changes its coordinator while they are away', () =
     await advanceUntil('all shards', () => instance.servedShards().length === SHARD_COUNT);
   });
 
+  it('makes the members of both protocols drop their tasks once another store has the group', async () => {
+    const streams = world.addThread(GROUP);
+    await commitsAgain(streams);
+    const classic = world.addThread(GROUP, 'classic');
+    await commitsAgain(classic);
+    const { placeholders } = instance;
+    void placeholders.joiner.joinInterim(GROUP, 'other', WAIT_MS_MAX);
+    await advanceUntil('the fence', () => placeholders.isFenced(GROUP));
+    await world.time.advance(MEMBER_SESSION_MS / 2);
+    expect([streams.tasks.size, classic.tasks.size]).to.deep.equal([0, 0]);
+  });
+
   it('keeps the session of a hosted member running while its group is held but not frozen', async () => {
     await commitsAgain(world.addThread(GROUP));
     const classic = world.addThread(GROUP, 'classic');
