@@ -104,11 +104,12 @@ export class ForeignPlaceholders {
     return this.#heardAtMs.has(groupId) || (wait?.holder === 'ownInterim' && wait.isOver);
   }
 
-  /** Whether the cluster shows another store's placeholder. This neither starts nor ends a wait. */
+  /** Whether another store may hold the group. This neither starts nor ends a wait. */
   async isPresent(groupId: string): Promise<boolean> {
     if (this.#deps.isClaimed(groupId)) return false;
+    if (this.#waits.has(groupId)) return true;
     const group = await this.#describe(groupId).catch(ignoreUpstreamError);
-    return group?.placeholder?.isForeign ?? false;
+    return group?.placeholder !== undefined && (group.placeholder.isForeign || !group.isStable);
   }
 
   /** Resolves to the reason for which the member has to retry, if there is one. */

@@ -151,8 +151,9 @@ describe('A placeholder of another store', () => {
     const before = memberIds();
     const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['secret'] }] };
     expect(await heartbeat(second, { topology })).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
+    hideStoreId();
+    expect(await heartbeat(second, { topology })).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
     expect(memberIds()).to.deep.equal(before);
-    expect(await heartbeat(second)).to.match(IN_USE);
   });
 
   it('is replaced once idle, and its members drop their tasks before a join is admitted', async () => {
