@@ -304,8 +304,10 @@ const EXPIRY = underBothGuarantees(
   'expiry',
   'imports offsets that were exported before they expired',
   async (app, { start }) => {
+    // A group with a changelog would keep its offsets.
+    const shape = 'stateless';
     await produceRange(app, 0, 100);
-    await start('a');
+    await start('a', { shape });
     await commits(app, 100);
     await stopLast(app, 'a');
     await produceRange(app, 100, 600);
@@ -321,7 +323,7 @@ const EXPIRY = underBothGuarantees(
     );
     app.timings.push(...logged);
     await follow(app, blockWith('--from-file offsets.csv'));
-    await start('a', { config: { 'auto.offset.reset': 'latest' } });
+    await start('a', { shape, config: { 'auto.offset.reset': 'latest' } });
     await expectEachOnce(app, 600);
     expect(advice).to.include('--export');
     expect(logged).to.have.length(1);
