@@ -111,7 +111,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'machines/charts/': [...MODEL, 'xstate'],
   'actors/': ['machines/', 'xstate'],
   'workers/': [...MODEL, 'actors/ports.ts', 'node:', 'piscina', 're2js'],
-  'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:', 'fzstd', 'lz4-napi', 'snappy'],
+  'src/wire/': [...MODEL, 'machines/state/records.ts', 'node:', 'lz4-napi', 'snappy'],
   'src/config/': [
     ...MODEL,
     'machines/config/',

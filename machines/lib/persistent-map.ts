@@ -210,17 +210,8 @@ function insertIntoBranch<V>(branch: Branch<V>, leaf: Leaf<V>, shift: number): B
     kind: 'branch',
     bitmap: bitmap | bit,
     children:
-      child === undefined
-        ? children.toSpliced(index, 0, newChild)
-        : replaceAt(children, index, newChild),
+      child === undefined ? children.toSpliced(index, 0, newChild) : children.with(index, newChild),
   };
-}
-
-/** Equivalent to `items.with(index, item)`, which is several times slower in Node.js 20. */
-function replaceAt<T>(items: readonly T[], index: number, item: T): T[] {
-  const copy = items.slice();
-  copy[index] = item;
-  return copy;
 }
 
 /** Sorts leaves into traversal order. The sort is stable, so a repeated key's last value wins. */
@@ -337,7 +328,7 @@ function remove<V>(node: Node<V>, hash: number, key: string, shift: number): Nod
     return {
       kind: 'branch',
       bitmap: node.bitmap,
-      children: replaceAt(node.children, index, newChild),
+      children: node.children.with(index, newChild),
     };
   }
   if (node.children.length === 1) return undefined;

@@ -18,7 +18,7 @@ import {
   fetchTopicConfigs,
   REPLICATION_FACTOR,
 } from './fetch-topic-configs.ts';
-import { groupBy, nestByTopic, partitionKey, throwIfPartitionError } from './partitions.ts';
+import { nestByTopic, partitionKey, throwIfPartitionError } from './partitions.ts';
 
 export type { TopicPartition };
 
@@ -455,7 +455,7 @@ export class AdminClient {
     timestamp: bigint,
     metadata: Metadata,
   ): Promise<ReadonlyMap<string, bigint>> {
-    const byLeader = groupBy(partitions, (partition) => leaderOf(partition, metadata));
+    const byLeader = Map.groupBy(partitions, (partition) => leaderOf(partition, metadata));
     const offsets = new Map<string, bigint>();
     for (const [leader, leaderPartitions] of byLeader) {
       if (leader === undefined) continue;

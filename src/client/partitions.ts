@@ -20,26 +20,12 @@ export function comparePartitions(a: TopicPartition, b: TopicPartition): number 
   return a.topic < b.topic ? -1 : 1;
 }
 
-export function groupBy<T, K>(
-  items: Iterable<T>,
-  keyOf: (item: T) => K,
-): ReadonlyMap<K, readonly T[]> {
-  const groups = new Map<K, T[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [item]);
-    else group.push(item);
-  }
-  return groups;
-}
-
 /** Builds the `topics` field of a request, adding `fields` to each partition. */
 export function nestByTopic<T extends TopicPartition, F>(
   entries: readonly T[],
   fields: (entry: T) => F,
 ) {
-  return [...groupBy(entries, ({ topic }) => topic)].map(([name, partitions]) => ({
+  return [...Map.groupBy(entries, ({ topic }) => topic)].map(([name, partitions]) => ({
     name,
     partitions: partitions.map((entry) => ({ partitionIndex: entry.partition, ...fields(entry) })),
   }));

@@ -1,7 +1,6 @@
 /** Converts between the client library's task lists and the wire format. */
 
 import type { Task } from './client-api.js';
-import { groupBy } from './partitions.ts';
 
 /** Tasks in wire format. */
 export type TaskIds = readonly {
@@ -24,7 +23,7 @@ export function fromTaskIds(taskIds: TaskIds): readonly Task[] {
 }
 
 export function toTaskIds(tasks: readonly Task[]): TaskIds {
-  return [...groupBy(tasks, (task) => task.subtopologyId)].map(([subtopologyId, group]) => ({
+  return [...Map.groupBy(tasks, (task) => task.subtopologyId)].map(([subtopologyId, group]) => ({
     subtopologyId,
     partitions: group.map(({ partition }) => partition),
   }));

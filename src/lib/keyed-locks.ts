@@ -18,7 +18,7 @@ export class KeyedLocks {
     const tails = this.tails.get(groupId) ?? new Map<string, Promise<void>>();
     this.tails.set(groupId, tails);
     const predecessors = keys.flatMap((key) => tails.get(key) ?? []);
-    const { promise: done, resolve: release } = withResolvers();
+    const { promise: done, resolve: release } = Promise.withResolvers<void>();
     for (const key of keys) tails.set(key, done);
     try {
       if (predecessors.length > 0) await Promise.all(predecessors);
@@ -29,12 +29,4 @@ export class KeyedLocks {
       release();
     }
   }
-}
-
-function withResolvers(): { readonly promise: Promise<void>; readonly resolve: () => void } {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((resolvePromise) => {
-    resolve = resolvePromise;
-  });
-  return { promise, resolve };
 }

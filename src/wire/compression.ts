@@ -1,7 +1,7 @@
 /** The compression types of record batches. Headgate reads all of them, and writes only gzip. */
 
 import { createRequire } from 'node:module';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync, zstdDecompressSync } from 'node:zlib';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { Reader } from './reader.ts';
 import { WireError } from './wire-error.ts';
@@ -26,13 +26,6 @@ const LZ4_FLAGS = {
 /** The highest bit of a block's length says whether the block is compressed. */
 const LZ4_LENGTH_MASK = 0x7fff_ffff;
 
-const ZSTD_MAGIC = 0xfd2f_b528;
-const ZSTD_FLAGS = { dictionaryId: 0x03, checksum: 0x04, singleSegment: 0x20 };
-const ZSTD_SKIPPABLE_MAGIC = 0x184d_2a50;
-const ZSTD_REPEATED_BYTE_BLOCK = 1;
-const ZSTD_BLOCK_BYTES_MAX = 128 * 1024;
-const ZSTD_WINDOW_LOG_MIN = 10;
-
 const require = createRequire(import.meta.url);
 
 /** Unlike a `WireError`, it says nothing about the batch, which a reader must therefore not skip. */
@@ -43,7 +36,7 @@ const DECOMPRESSORS: Record<Compression, (block: Buffer) => Buffer> = {
   gzip: (block) => gunzipSync(block, { maxOutputLength: DECOMPRESSED_BYTES_MAX }),
   snappy: decompressSnappy,
   lz4: decompressLz4,
-  zstd: decompressZstd,
+  zstd: (block) => zstdDecompressSync(block, { maxOutputLength: DECOMPRESSED_BYTES_MAX }),
 };
 
 /** @throws WireError if the bytes are malformed or may decompress to more than 64 MiB. */
@@ -126,56 +119,6 @@ function decompressLz4(bytes: Buffer): Buffer {
   const { decompressFrameSync }: typeof import('lz4-napi') = load('lz4-napi');
   // Like Kafka, read one frame and ignore what follows it.
   return decompressFrameSync(bytes.subarray(0, reader.offset));
-}
-
-function decompressZstd(bytes: Buffer): Buffer {
-  const frames: ZstdFrame[] = [];
-  for (const reader = new Reader(bytes); reader.remaining > 0;) {
-    const magic = readLittleEndian(reader, 4);
-    if (magic === ZSTD_MAGIC) frames.push(readZstdFrame(reader));
-    else if (magic >>> 4 === ZSTD_SKIPPABLE_MAGIC >>> 4) reader.view(readLittleEndian(reader, 4));
-    else throw new Error('It is not a Zstandard frame');
-  }
-  checkSize(frames.reduce((sum, { bound }) => sum + bound, 0));
-  const { decompress }: typeof import('fzstd') = load('fzstd');
-  return Buffer.concat(frames.map((frame) => decompress(withBoundedWindow(frame))));
-}
-
-/** `bound` is the most that the blocks can decompress to. `window` is the window descriptor. */
-type ZstdFrame = { readonly blocks: Buffer; readonly bound: number; readonly window: number };
-
-/** Reads what follows the magic number of a frame, as defined in RFC 8878. */
-function readZstdFrame(reader: Reader): ZstdFrame {
-  const flags = reader.u8();
-  if (flags & ZSTD_FLAGS.dictionaryId) throw new Error('It needs a dictionary');
-  const isSingleSegment = (flags & ZSTD_FLAGS.singleSegment) !== 0;
-  const window = isSingleSegment ? Number.POSITIVE_INFINITY : reader.u8();
-  const contentSizeBytes = flags >> 6 === 0 ? Number(isSingleSegment) : 1 << (flags >> 6);
-  reader.view(contentSizeBytes);
-  const start = reader.offset;
-  let bound = 0;
-  for (let isLast = false; !isLast; bound += ZSTD_BLOCK_BYTES_MAX) {
-    const header = readLittleEndian(reader, 3);
-    const [type, size] = [(header >> 1) & 3, header >> 3];
-    if (size > ZSTD_BLOCK_BYTES_MAX) throw new Error(`A block declares ${size} bytes`);
-    reader.view(type === ZSTD_REPEATED_BYTE_BLOCK ? 1 : size);
-    isLast = (header & 1) === 1;
-  }
-  const blocks = reader.buffer.subarray(start, reader.offset);
-  // The batch has its own checksum.
-  if (flags & ZSTD_FLAGS.checksum) reader.view(4);
-  return { blocks, bound, window };
-}
-
-/**
- * The library allocates the window and the content size that a header declares, up to 2 GiB.
- * No match reaches further back than the content, so the new header declares no larger a window.
- */
-function withBoundedWindow({ blocks, bound, window }: ZstdFrame): Buffer {
-  const sufficient = (Math.ceil(Math.log2(bound)) - ZSTD_WINDOW_LOG_MIN) << 3;
-  const header = Buffer.of(0, 0, 0, 0, 0, Math.min(window, sufficient));
-  header.writeUInt32LE(ZSTD_MAGIC);
-  return Buffer.concat([header, blocks]);
 }
 
 function readLittleEndian(reader: Reader, length: number): number {

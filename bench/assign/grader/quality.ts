@@ -237,7 +237,7 @@ function processesOf(members: readonly Member[]): Set<Process> {
 }
 
 function intersectionSize<T>(a: ReadonlySet<T>, b: ReadonlySet<T>): number {
-  return [...a].filter((item) => b.has(item)).length;
+  return a.intersection(b).size;
 }
 
 /** The largest value minus the smallest. */

@@ -2,7 +2,6 @@
 
 import type { GroupStateResponse, MemberView, TaskNames } from '../../admin/views.ts';
 import type { DescribedGroup } from '../../client/admin.ts';
-import { groupBy } from '../../client/partitions.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 
 type DescribedMember = DescribedGroup['members'][number];
@@ -61,7 +60,7 @@ export function describedAssignment({
 }: TaskNames): DescribedMember['assignment'] {
   const list = (names: readonly string[]) =>
     Array.from(
-      groupBy(names.map(parseTask), (task) => task.subtopologyId),
+      Map.groupBy(names.map(parseTask), (task) => task.subtopologyId),
       ([subtopologyId, tasks]) => ({
         subtopologyId,
         partitions: tasks.map((task) => task.partition),

@@ -47,10 +47,7 @@ export class RequestGate {
 
   /** Holds the group's new requests from now until `work` settles. */
   async hold<T>(groupId: string, work: () => Promise<T>): Promise<T> {
-    let release = (): void => undefined;
-    const released = new Promise<void>((resolve) => {
-      release = resolve;
-    });
+    const { promise: released, resolve: release } = Promise.withResolvers<void>();
     this.#holds.set(groupId, { released, release });
     try {
       return await work();
