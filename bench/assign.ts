@@ -173,7 +173,7 @@ export function createCommand(): Command {
       'also measure worker pools of these sizes',
       listParser(integerParser(1, THREADS_MAX)),
     )
-    .option('--against-kafka', "also time Kafka's assignor (needs a clone, JDK 17 and Maven)")
+    .option('--against-kafka', "also time Kafka's assignor (needs a clone, JDK 25 and Maven)")
     .option('--rounds <count>', 'measurements per case', integerParser(1, 100))
     .option('--warm <seconds>', 'CPU seconds of warm-up before each measurement', parseSeconds, 1)
     .option('--measure <seconds>', 'CPU seconds per measurement', parseSeconds, 1)

@@ -22,15 +22,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 24
-          cache: npm
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
-          cache: maven
+      - uses: ./.github/actions/toolchain
       # The script installs the Kubernetes tools with micromamba.
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run --extended ${{ matrix.part }}
@@ -46,15 +38,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 24
-          cache: npm
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
-          cache: maven
+      - uses: ./.github/actions/toolchain
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq haproxy
       - run: npm ci
       - run: npm run search -- ${{ matrix.search }}

@@ -1,4 +1,4 @@
-# Runs each step and area of `.ci/run` as a job, runs the unit tests on each supported Node.js release, and starts the image.
+# Runs each step and area of `.ci/run` as a job, and starts the image.
 name: Test
 
 on:
@@ -11,25 +11,6 @@ permissions:
   contents: read
 
 jobs:
-  unit:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: ${{ matrix.node }}
-          cache: npm
-      - run: npm ci
-      - run: npm test
-      - run: npm run test:slow
-
   suites:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -43,15 +24,7 @@ jobs:
           # The compatibility tests build the last release from its commit.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 24
-          cache: npm
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 17
-          cache: maven
+      - uses: ./.github/actions/toolchain
       # The runner's image has Helm and Chromium. The script installs the other tools with apt.
       - run: .ci/run ${{ matrix.part }}
 

@@ -31,7 +31,7 @@ export function prepareKafka(): void {
     throw new Error("Running Kafka's assignor needs a clone of the Headgate repository.");
   }
   if (spawnSync('java', ['-version'], { timeout: JAVA_TIMEOUT_MS }).error !== undefined) {
-    throw new Error("Running Kafka's assignor needs Java 17 or later on the PATH.");
+    throw new Error("Running Kafka's assignor needs Java 25 or later on the PATH.");
   }
   if (spawnSync(ORACLE, ['fetch'], { stdio: 'inherit' }).status !== 0) {
     throw new Error("Cannot fetch Kafka's jars. Check that Maven and a JDK are installed.");

@@ -11,8 +11,8 @@ import { type Case, stateBytesOf } from './case.ts';
 
 const PORTS_PER_SERVER = 10;
 const PORT_MAX = 65_535;
-/** Kafka's brokers need this release. */
-const JAVA_MIN = 17;
+/** The Java library needs this release. */
+const JAVA_MIN = 25;
 
 export function checkTools(): void {
   const missing = missingTool(...KAFKA_TOOLS, 'bash', 'nice');

@@ -27,7 +27,7 @@ Kafka has no warm-up tasks, a 4 GB heap, otherwise default JVM options, and four
 
 The last line of output is JSON. To combine runs, append their output to one file for --from.
 A chart is written only with --chart, for example --chart docs/images/comparison.svg.
-The comparison needs an idle Linux machine, JDK 17 and Maven. Row 1 also needs haproxy.`;
+The comparison needs an idle Linux machine, JDK 25 and Maven. Row 1 also needs haproxy.`;
 
 /** Stops at the first row that fails, and keeps the figures of the earlier ones. */
 async function measureRows(rows: readonly number[], quick: boolean): Promise<Report> {

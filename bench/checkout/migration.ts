@@ -2,7 +2,7 @@
  * Measures the longest time that a task produces no output while a real exactly-once application
  * changes its group protocol, online and offline. Headgate runs with default settings.
  *
- * Kafka runs through test/oracle, so the benchmark needs a clone of the repository, Java 17 and
+ * Kafka runs through test/oracle, so the benchmark needs a clone of the repository, Java 25 and
  * Maven.
  */
 

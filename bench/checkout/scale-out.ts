@@ -3,7 +3,7 @@
  * coordinator and once with a Headgate gateway in front of the same broker. All settings are
  * defaults.
  *
- * Kafka runs through test/oracle, so the benchmark needs a clone of the repository, Java 17 and
+ * Kafka runs through test/oracle, so the benchmark needs a clone of the repository, Java 25 and
  * Maven.
  */
 

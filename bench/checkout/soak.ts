@@ -1,6 +1,6 @@
 /**
  * Runs a gateway under traffic, churn and an open console, and reports whether its memory, file
- * descriptors or store grow. It needs Linux, a checkout, JDK 17, Maven, kcat and chromium.
+ * descriptors or store grow. It needs Linux, a checkout, JDK 25, Maven, kcat and chromium.
  */
 
 import { deepStrictEqual } from 'node:assert';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 
 const OUTPUT = 'release';
 const POM = 'src/java/pom.xml';
-const TOOLS = { npm: 'npm', javac: 'JDK 17 or later', mvn: 'Apache Maven' };
+const TOOLS = { npm: 'npm', javac: 'JDK 25 or later', mvn: 'Apache Maven' };
 
 /** @type {(message: string) => never} */
 function fail(message) {

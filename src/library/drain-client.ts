@@ -63,7 +63,6 @@ export class DrainClient {
       await pause(POLL_INTERVAL_MS, signal);
       response = await this.#post(groupId, 'drain', check, signal);
     }
-    // This also keeps a timeout signal alive, which `AbortSignal.any` alone does not in Node.js 20.
     cancelled?.throwIfAborted();
   }
 

@@ -40,7 +40,7 @@ describe('bench assign', () => {
     expect({ status, stdout, stderr }).to.deep.equal({
       status: 1,
       stdout: '',
-      stderr: "Running Kafka's assignor needs Java 17 or later on the PATH.\n",
+      stderr: "Running Kafka's assignor needs Java 25 or later on the PATH.\n",
     });
   });
 });

@@ -1,5 +1,4 @@
 // Installs Headgate outside the checkout and runs its commands. Needs Git and the npm registry.
-// `TEST_NODE=/path/to/node npm run test:install` installs and runs it with that Node.js binary.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -68,7 +68,7 @@ describe('npm run compare', () => {
     mkdirSync(bin);
     writeFileSync(join(bin, 'javac'), '#!/bin/sh\necho javac 11.0.2\n', { mode: 0o755 });
     expect(await refusal({ PATH: bin + delimiter + process.env['PATH'] })).to.equal(
-      'javac has version 11.0.2. Put JDK 17 or later first on the PATH.',
+      'javac has version 11.0.2. Put JDK 25 or later first on the PATH.',
     );
   });
 

@@ -4,7 +4,4 @@
 
 import { setFlagsFromString } from 'node:v8';
 
-const isNode20 = process.versions.node.startsWith('20.');
-setFlagsFromString(
-  isNode20 ? '--interrupt-budget=1500000' : '--invocation-count-for-turbofan=60000',
-);
+setFlagsFromString('--invocation-count-for-turbofan=60000');

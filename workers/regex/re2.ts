@@ -25,7 +25,7 @@ export function loadRe2(): Promise<Re2> {
   return loading;
 }
 
-/** `re2` is an optional native package, and none of its versions supports both Node.js 20 and 26. */
+/** `re2` is optional, because its installation needs a download from GitHub or a C++ compiler. */
 export async function loadNativeRe2(): Promise<Re2 | undefined> {
   // A non-literal specifier stops TypeScript from resolving a package that may be missing.
   const name: string = 're2';

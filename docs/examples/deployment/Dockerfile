@@ -1,6 +1,6 @@
 # Build from the root of a clone:
 #   docker build -f docs/examples/deployment/Dockerfile -t headgate:0.9.2 .
-ARG NODE_VERSION=24
+ARG NODE_VERSION=26
 
 # The full image has the C++ compiler and the Node.js headers that the re2 package may need.
 FROM node:${NODE_VERSION}-bookworm AS build

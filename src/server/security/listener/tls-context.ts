@@ -91,7 +91,7 @@ function parseMaterial(
 
 /**
  * Java trusts every authority in a trust store, whereas OpenSSL needs a self-signed root unless a
- * certificate is marked as trusted. TLS servers in Node.js 20 ignore `allowPartialTrustChain`.
+ * certificate is marked as trusted. The TLS server of Node.js ignores `allowPartialTrustChain`.
  */
 function asTrustAnchor(pem: string): string {
   const base64 = Buffer.concat([new X509Certificate(pem).raw, TRUSTED_FOR_TLS]).toString('base64');
