@@ -71,7 +71,9 @@ function busy(mode: Mode): Scenario {
         const reasons = app.cluster.client.log.filter(
           (line) => line.includes(`${app.id}-c-`) && line.includes(IN_USE),
         );
-        expect(reasons, "the reasons in the stray instance's log").not.to.deep.equal([]);
+        // Without the library, Kafka's client logs the reason at the level INFO, which is off here.
+        if (mode === 'direct')
+          expect(reasons, "the reasons in the stray instance's log").not.to.deep.equal([]);
         await app.close('c');
         await app.expectExactOutput();
         expectTasksKept();
@@ -115,7 +117,7 @@ function idle(mode: Mode, { restarts = false } = {}): Scenario {
 function lostStore(mode: Mode): Scenario {
   return {
     id: `lost-${mode}`,
-    title: `does not delay an application in ${mode} mode after the loss of the store, or its return`,
+    title: `does not take its own application in ${mode} mode for another's after the loss or the return of a store`,
     options: SLOW_FEED,
     async run(app, gateway) {
       await start(app, gateway, mode);
