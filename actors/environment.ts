@@ -1,3 +1,4 @@
+import type { ApplicationDefaults } from '../machines/model/application-defaults.ts';
 import type { GroupLimits, LimitsView } from '../machines/model/group-limits.ts';
 import type { Behaviour } from '../machines/model/profile.ts';
 import type { CoordinatorSettings } from '../machines/model/settings.ts';
@@ -87,11 +88,20 @@ export type ShardEnvironment = ShardOptions & {
   readonly creationFailures: (topics: readonly CreatableTopic[]) => string | undefined;
 };
 
-/** Collects the inputs that a decision may read in addition to the group itself. */
-export function createDecisionContext(groupId: string, env: ShardEnvironment): DecisionContext {
+/**
+ * Collects the inputs that a decision may read in addition to the group itself.
+ *
+ * @param loading The application's defaults of a group that its shard has not published yet.
+ */
+export function createDecisionContext(
+  groupId: string,
+  env: ShardEnvironment,
+  loading?: ApplicationDefaults,
+): DecisionContext {
   return {
     nowMs: env.clock.nowMs(),
-    settings: env.settings.group(groupId),
+    settings: env.settings.group(groupId, loading),
+    settingsWith: (application) => env.settings.group(groupId, application),
     coordinator: env.coordinator,
     limits: env.limits,
     behaviour: env.behaviour,

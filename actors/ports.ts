@@ -1,6 +1,7 @@
 /** The interfaces through which the shards use time, storage, worker threads and the cluster. */
 
 import type { JournalEvent, MemberRef } from '../machines/explain/events.ts';
+import type { ApplicationDefaults } from '../machines/model/application-defaults.ts';
 import type { GroupProblem, GroupResult } from '../machines/model/assignment.ts';
 import type {
   AssignmentAnalysis,
@@ -199,8 +200,12 @@ export interface TransactionsPort {
 
 /** Settings that may change while the process runs. */
 export interface SettingsPort {
-  /** Returns a group's effective settings. The object stays the same until a setting changes. */
-  group(groupId: string): GroupSettings;
+  /**
+   * Returns a group's effective settings. The object stays the same until a setting changes.
+   *
+   * @param application Replaces the application's defaults that the group has durably stored.
+   */
+  group(groupId: string, application?: ApplicationDefaults): GroupSettings;
 }
 
 /**

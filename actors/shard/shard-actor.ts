@@ -238,7 +238,9 @@ export class ShardActor implements Schedulable {
     const startedMs = clock.monotonicMs();
     const { entries, orphanedMarks } = await loadShard(this.shard, this.#env, signal);
     signal.throwIfAborted();
-    armLoadedTimers(entries, this.#timers, (groupId) => createDecisionContext(groupId, this.#env));
+    armLoadedTimers(entries, this.#timers, (groupId) =>
+      createDecisionContext(groupId, this.#env, entries.get(groupId)?.group?.applicationDefaults),
+    );
     this.#scheduleSweep();
     // Publish the groups last, so that a failed attempt leaves none behind.
     this.#log.initialize(entries);

@@ -20,6 +20,8 @@ export type BrokerGroupSettings = {
   readonly heartbeatIntervalMsMin: number;
   readonly heartbeatIntervalMsMax: number;
   readonly numStandbyReplicas: number;
+  /** Whether `group.streams.num.standby.replicas` was set explicitly. It then overrides an application's. */
+  readonly numStandbyReplicasExplicit: boolean;
   readonly numStandbyReplicasMax: number;
   readonly initialRebalanceDelayMs: number;
   readonly assignmentIntervalMs: number;
@@ -34,6 +36,8 @@ export type BrokerGroupSettings = {
   readonly numWarmupReplicasMax: number;
   readonly acceptableRecoveryLag: bigint;
   readonly rackAwareAssignmentTags: readonly string[];
+  /** Whether `group.streams.rack.aware.assignment.tags` was set explicitly. It then overrides an application's. */
+  readonly rackAwareAssignmentTagsExplicit: boolean;
   /** The names of the registered assignors. There is at least one, and the first is the default. */
   readonly assignors: readonly string[];
   /**

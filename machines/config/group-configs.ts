@@ -1,5 +1,11 @@
 /** Validates and describes the configs of a GROUP resource. */
 
+import {
+  type ApplicationDefaults,
+  NO_APPLICATION_DEFAULTS,
+  STANDBYS_PROPERTY,
+  TAGS_PROPERTY,
+} from '../model/application-defaults.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Behaviour } from '../model/profile.ts';
 import { foreignGroupConfigs } from './foreign-group-configs.ts';
@@ -9,9 +15,11 @@ import {
   type GroupConfigType,
   normalizeValue,
 } from './group-config.ts';
-import { resolveGroupSettings } from './resolve-group-settings.ts';
+import { resolveGroupSettings, withApplicationDefaults } from './resolve-group-settings.ts';
 import {
   HEARTBEAT_INTERVAL,
+  NUM_STANDBY_REPLICAS,
+  RACK_AWARE_TAGS,
   SESSION_TIMEOUT,
   streamsGroupConfigs,
   TAKEOVER_TIMEOUT,
@@ -93,11 +101,13 @@ export type DescribedConfig = {
 export function describeGroupConfigs(input: {
   readonly overrides: ReadonlyMap<string, string>;
   readonly broker: BrokerGroupSettings;
+  readonly application?: ApplicationDefaults;
   readonly brokerSynonyms: (brokerConfig: string) => readonly ConfigSynonym[];
   readonly names: readonly string[] | null;
   readonly behaviour: Behaviour;
 }): readonly DescribedConfig[] {
-  const { overrides, broker, brokerSynonyms, names, behaviour } = input;
+  const { overrides, application, brokerSynonyms, names, behaviour } = input;
+  const broker = application ? withApplicationDefaults(input.broker, application) : input.broker;
   const requested = names === null || names.length === 0 ? undefined : new Set(names);
   const derived = derivedValues(broker, overrides);
   return [...groupConfigs.values()]
@@ -106,11 +116,16 @@ export function describeGroupConfigs(input: {
     .flatMap((config) => {
       const { name, type, brokerConfig } = config;
       const brokerValue = config.brokerValue(broker);
-      const inherited = synonymsOrDefault(brokerConfig, brokerValue);
+      const inherited = synonymsOrDefault(brokerConfig, config.brokerValue(input.broker));
       const override = formatOverride(config, overrides.get(name));
       const groupSynonyms: readonly ConfigSynonym[] =
         override === undefined ? [] : [{ name, value: override, source: 'GROUP_CONFIG' }];
-      const synonyms = [...groupSynonyms, ...inherited];
+      const synonyms = [
+        ...groupSynonyms,
+        ...inherited.filter(({ source }) => source !== 'DEFAULT_CONFIG'),
+        ...applicationSynonyms(name, application),
+        ...inherited.filter(({ source }) => source === 'DEFAULT_CONFIG'),
+      ];
       const source = synonyms[0]?.source ?? 'DEFAULT_CONFIG';
       const isListed =
         behaviour.listAllConfigs || !config.listedOnlyWhenSet || source !== 'DEFAULT_CONFIG';
@@ -123,6 +138,19 @@ export function describeGroupConfigs(input: {
     if (inherited.length > 0) return inherited;
     return [{ name: brokerConfig, value: brokerValue, source: 'DEFAULT_CONFIG' }];
   }
+}
+
+/** Kafka has no source for an application's default, so only the name of its property tells it apart. */
+function applicationSynonyms(
+  name: string,
+  { numStandbyReplicas, rackAwareAssignmentTags } = NO_APPLICATION_DEFAULTS,
+): readonly ConfigSynonym[] {
+  const source = 'DEFAULT_CONFIG';
+  if (name === NUM_STANDBY_REPLICAS && numStandbyReplicas > 0)
+    return [{ name: STANDBYS_PROPERTY, value: String(numStandbyReplicas), source }];
+  if (name === RACK_AWARE_TAGS && rackAwareAssignmentTags !== '')
+    return [{ name: TAGS_PROPERTY, value: rackAwareAssignmentTags, source }];
+  return [];
 }
 
 /** The takeover timeout and the heartbeat interval depend on each other. */

@@ -1,3 +1,4 @@
+import type { ApplicationDefaults } from '../model/application-defaults.ts';
 import { type GroupSettings, SILENCEABLE_CAUSES } from '../model/settings.ts';
 import { INTERVALS, TAKEOVER_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
 import {
@@ -106,6 +107,22 @@ export function resolveGroupSettings(
     ...(movableStores.length > 0 && { movableStores }),
     rackAwareAssignmentTags: resolveTags(broker, overrides, warn),
     ...resolveAssignor(broker, overrides, warn),
+  };
+}
+
+/** Puts an application's defaults in the place of the broker's, except for those that were set explicitly. */
+export function withApplicationDefaults(
+  broker: BrokerGroupSettings,
+  application: ApplicationDefaults,
+): BrokerGroupSettings {
+  return {
+    ...broker,
+    ...(!broker.numStandbyReplicasExplicit && {
+      numStandbyReplicas: Math.min(application.numStandbyReplicas, broker.numStandbyReplicasMax),
+    }),
+    ...(!broker.rackAwareAssignmentTagsExplicit && {
+      rackAwareAssignmentTags: parseList(application.rackAwareAssignmentTags),
+    }),
   };
 }
 

@@ -61,6 +61,7 @@ import { returnIfDue } from '../topology/topology-return.ts';
 import { endReturnWait } from '../warmup/defer-replicas.ts';
 import { maybeAdvanceWarmups } from '../warmup/intermediate.ts';
 import { recordReport } from '../warmup/record-report.ts';
+import { explainUnreadableProperties, followReportedProperties } from './application-defaults.ts';
 import { concludeHeartbeat } from './conclude.ts';
 import { startInitialDelay } from './initial-delay.ts';
 import { awaitStaticPredecessor, confirmSuccessor, requestRepetition } from './late-request.ts';
@@ -261,6 +262,7 @@ export function processHeartbeat(
   const metadataHash = updateTopology(builder, request, client, wasEmpty, reasons);
   if (request.topology !== null && context.behaviour.topologyUpdates)
     dropInheritedTasks(builder, stored, request.topology);
+  followReportedProperties(builder);
   const drainReason = updateDrainMarks(builder, stored, isNew);
   if (drainReason !== undefined) reasons.push(drainReason);
   validateTaskOffsets(request);
@@ -349,6 +351,8 @@ function registerMember(
     memberId,
     value: metadataOf(member),
   });
+  if (member.clientTags !== stored.clientTags)
+    explainUnreadableProperties(builder, memberId, member.clientTags);
   const tagSuffix = missingTagsSuffix(member, builder.context.settings);
   if (isNew) return [`${memberId} joined${tagSuffix}`];
   const hasInherited = builder.original?.group?.members.has(memberId) !== true;

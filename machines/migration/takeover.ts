@@ -1,6 +1,8 @@
 import { explainTasks } from '../explain/explain-tasks.ts';
+import { keepApplicationDefaults } from '../heartbeat/application-defaults.ts';
 import { validateHeartbeat } from '../heartbeat/validate.ts';
 import { rejectIfFrozen, sendMigrationEvent } from '../membership/migration-phase.ts';
+import { NO_APPLICATION_DEFAULTS } from '../model/application-defaults.ts';
 import type { ClassicAssignment, ClassicTask } from '../model/classic-metadata.ts';
 import { newGroup, newMember, newTransientState } from '../model/empty.ts';
 import { ApiError, invariant } from '../model/errors.ts';
@@ -68,10 +70,12 @@ export function decideTakeover(
   for (const member of members.toSorted((a, b) => byCodeUnits(a.memberId, b.memberId))) {
     importMember(builder, member);
   }
+  keepStandbys(builder);
   builder.validateGrowth('newcomer');
   // A joining member has endpoint epoch 0, and is sent the endpoints only if the group's differs.
   if (builder.group.endpointCount > 0) builder.updateTransient({ endpointEpoch: 1 });
-  if (builder.group.holders.standby.size > 0 && context.settings.numStandbyReplicas === 0) {
+  const { holders } = builder.group;
+  if (holders.standby.size > 0 && builder.context.settings.numStandbyReplicas === 0) {
     builder.explain(
       'The standby tasks will be removed, because streams.num.standby.replicas is 0 for this group',
     );
@@ -134,6 +138,31 @@ function importGroup(
     groupId,
     value: { assignmentEpoch: generationId, assignmentTimestampMs: 0 },
   });
+}
+
+/**
+ * Infers the application's number of standbys, which classic members do not send. The classic protocol
+ * assigns a warm-up as one more standby, so only the lowest number of any stateful task is reliable.
+ */
+function keepStandbys(builder: DecisionBuilder): void {
+  const { group, transient } = builder;
+  let lowest: number | undefined;
+  for (const { subtopologyId, taskCount, stateful } of transient.configured?.subtopologies ?? []) {
+    if (!stateful) continue;
+    for (let partition = 0; partition < taskCount; partition++) {
+      const count = group.holders.standby.get(taskKey(subtopologyId, partition))?.size ?? 0;
+      lowest = Math.min(lowest ?? count, count);
+    }
+  }
+  if (lowest === undefined || lowest === 0) return;
+  const defaults = { ...NO_APPLICATION_DEFAULTS, numStandbyReplicas: lowest };
+  keepApplicationDefaults(
+    builder,
+    defaults,
+    'Each stateful task of the classic group has standbys',
+  );
+  const { settings, behaviour } = builder.context;
+  writeGroupMetadata(builder, { lastAssignmentConfigs: assignmentConfigs(settings, behaviour) });
 }
 
 function importMember(builder: DecisionBuilder, imported: ImportedMember): void {

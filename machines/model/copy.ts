@@ -40,6 +40,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
     otherTopologies: group.otherTopologies,
     previousTopology: group.previousTopology,
     knownTopics: group.knownTopics,
+    applicationDefaults: group.applicationDefaults,
     members: group.members,
     staticMembers: group.staticMembers,
     processMembers: group.processMembers,

@@ -1,6 +1,7 @@
 /** Initial values for groups, members and their transient state. */
 
 import { PersistentMap } from '../lib/persistent-map.ts';
+import { NO_APPLICATION_DEFAULTS } from './application-defaults.ts';
 import type { Group, GroupEntry, Holders } from './group.ts';
 import { FIRST_GROUP_EPOCH, NOT_VALIDATED } from './ids.ts';
 import { NO_KNOWN_TOPICS } from './known-topics.ts';
@@ -37,6 +38,7 @@ export function newGroup(groupId: string): Group {
     otherTopologies: NO_TOPOLOGIES,
     previousTopology: undefined,
     knownTopics: NO_KNOWN_TOPICS,
+    applicationDefaults: NO_APPLICATION_DEFAULTS,
     members: PersistentMap.empty(),
     staticMembers: PersistentMap.empty(),
     processMembers: PersistentMap.empty(),

@@ -117,7 +117,8 @@ function membersOf({ group }: GroupEntry): PersistentMap<Member> {
 function baseBytes({ groupId, group, offsets }: GroupEntry): number {
   if (group === undefined && offsets.size === 0) return 0;
   const bytes = group === undefined ? SIMPLE_GROUP_BYTES : GROUP_BYTES;
-  return bytes + 2 * KEY_COPIES * CHARACTER_BYTES * groupId.length;
+  const tagsLength = group?.applicationDefaults.rackAwareAssignmentTags.length ?? 0;
+  return bytes + CHARACTER_BYTES * (2 * KEY_COPIES * groupId.length + tagsLength);
 }
 
 function memberBytes(member: Member): number {

@@ -1,4 +1,5 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
+import type { ApplicationDefaults } from './application-defaults.ts';
 import type { DrainDeparture, DrainMark } from './drain.ts';
 import type { KnownTopics } from './known-topics.ts';
 import type { Member } from './member.ts';
@@ -41,6 +42,7 @@ export type Group = {
   /** The topology that the current one has replaced. Only a gateway stores it, to allow a rollback. */
   readonly previousTopology: Topology | undefined;
   readonly knownTopics: KnownTopics;
+  readonly applicationDefaults: ApplicationDefaults;
   readonly members: PersistentMap<Member>;
   /** Instance id to member id. */
   readonly staticMembers: PersistentMap<string>;
@@ -67,8 +69,8 @@ export type Group = {
   /** The number of members at each topology epoch, keyed by the epoch as a string. */
   readonly membersByTopologyEpoch: PersistentMap<number>;
   /**
-   * The number of members that report each processing guarantee, and each store under the key
-   * `kind:name`. Read it through `reported-stores.ts`.
+   * The number of members that report each processing guarantee, each store under the key `kind:name`,
+   * and each property under `name:value`. Read it through `reported-stores.ts` and `reported-properties.ts`.
    */
   readonly reportCounts: PersistentMap<number>;
   /** Derived after every record and never set directly. */

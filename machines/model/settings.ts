@@ -2,7 +2,7 @@
 export const SILENCEABLE_CAUSES = ['noFirstCommit', 'possibleRestoration'] as const;
 export type SilenceableCause = (typeof SILENCEABLE_CAUSES)[number];
 
-/** A group's effective settings: its own overrides, with the broker's values as defaults. */
+/** A group's effective settings: its own overrides, then the broker's, then the application's defaults. */
 export type GroupSettings = {
   readonly sessionTimeoutMs: number;
   /** How long a process that has closed its connections may take to return. -1 disables it. */

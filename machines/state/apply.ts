@@ -1,5 +1,6 @@
 import { nextGroupState } from '../charts/group-machine.ts';
 import type { PersistentMap } from '../lib/persistent-map.ts';
+import { NO_APPLICATION_DEFAULTS } from '../model/application-defaults.ts';
 import { copyEntry, copyGroup, copyMember, withoutBorrowerMark } from '../model/copy.ts';
 import { NO_TOPOLOGIES, newGroup, newMember } from '../model/empty.ts';
 import { invariant, unreachable } from '../model/errors.ts';
@@ -104,7 +105,13 @@ function applyToGroup(group: Group, record: StreamsRecord): Group | undefined {
 }
 
 function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group | undefined {
-  if (value !== null) return copyGroup(group, { knownTopics: NO_KNOWN_TOPICS, ...value });
+  if (value !== null) {
+    return copyGroup(group, {
+      knownTopics: NO_KNOWN_TOPICS,
+      applicationDefaults: NO_APPLICATION_DEFAULTS,
+      ...value,
+    });
+  }
   invariant(group.members.size === 0, 'members must be deleted before their group');
   invariant(
     group.assignmentEpoch === DELETED_EPOCH,

@@ -65,7 +65,7 @@ export class DecisionBuilder {
     return builder;
   }
 
-  /** Its settings allow for the stores that the group reports after the records written so far. */
+  /** Its settings allow for the group's reported stores and application defaults after the records written so far. */
   get context(): DecisionContext {
     return this.#context;
   }
@@ -108,7 +108,7 @@ export class DecisionBuilder {
     this.#records ??= [];
     this.#records.push(record);
     this.#entry = apply(this.#entry, record);
-    if (record.type === 'memberMetadata')
+    if (record.type === 'memberMetadata' || record.type === 'groupMetadata')
       this.#context = contextFor(this.#entry.group, this.#givenContext);
   }
 
@@ -182,6 +182,8 @@ export class DecisionBuilder {
 }
 
 function contextFor(group: Group | undefined, context: DecisionContext): DecisionContext {
-  const settings = group ? settingsForStores(group, context.settings) : context.settings;
+  if (group === undefined) return context;
+  const configured = context.settingsWith?.(group.applicationDefaults) ?? context.settings;
+  const settings = settingsForStores(group, configured);
   return settings === context.settings ? context : { ...context, settings };
 }

@@ -3,6 +3,7 @@
  * them: what a decision may read, and what it returns.
  */
 
+import type { ApplicationDefaults } from '../model/application-defaults.ts';
 import type { GroupProblem, GroupResult, RunProblem } from '../model/assignment.ts';
 import type { PendingExplanation } from '../model/assignment-analysis.ts';
 import type { ChangelogQuery, ChangelogSizes } from '../model/changelog-sizes.ts';
@@ -73,6 +74,8 @@ export type DecisionContext = {
   /** Wall-clock time. */
   readonly nowMs: number;
   readonly settings: GroupSettings;
+  /** Returns the settings for defaults that may not be durable yet. If absent, `settings` applies to any. */
+  readonly settingsWith?: ((application: ApplicationDefaults) => GroupSettings) | undefined;
   readonly coordinator: CoordinatorSettings;
   /** If absent, the size and number of groups are unlimited. */
   readonly limits?: LimitsView | undefined;

@@ -1,3 +1,4 @@
+import { NO_APPLICATION_DEFAULTS, sameApplicationDefaults } from '../model/application-defaults.ts';
 import { NO_KNOWN_TOPICS } from '../model/known-topics.ts';
 import type { DecisionBuilder } from './decision-builder.ts';
 import type { GroupMetadataRecord } from './records.ts';
@@ -8,7 +9,12 @@ export function writeGroupMetadata(
   changes: Partial<NonNullable<GroupMetadataRecord['value']>>,
 ): void {
   const { group } = builder;
-  const { knownTopics = group.knownTopics, ...fields } = changes;
+  const {
+    knownTopics = group.knownTopics,
+    applicationDefaults = group.applicationDefaults,
+    ...fields
+  } = changes;
+  const hasDefaults = !sameApplicationDefaults(applicationDefaults, NO_APPLICATION_DEFAULTS);
   builder.write({
     type: 'groupMetadata',
     groupId: group.groupId,
@@ -21,6 +27,7 @@ export function writeGroupMetadata(
       failedDescriptionTopologyEpoch: group.failedDescriptionTopologyEpoch,
       ...fields,
       ...(knownTopics !== NO_KNOWN_TOPICS && { knownTopics }),
+      ...(hasDefaults && { applicationDefaults }),
     },
   });
 }

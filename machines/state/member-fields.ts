@@ -96,7 +96,7 @@ const FIELDS: readonly (readonly [string, SameField])[] = [
   ['endpoint', (a, b) => sameEndpoint(a.userEndpoint, b.userEndpoint)],
   ['client tags', (a, b) => sameTags(a, b, (tag) => !isReportTag(tag))],
   // No assignor reads the report, so a static member that returns with a new library keeps its tasks.
-  ['reported stores or guarantee', (a, b) => sameTags(a, b, isReportTag)],
+  ['reported stores or properties', (a, b) => sameTags(a, b, isReportTag)],
 ];
 
 function sameTags(

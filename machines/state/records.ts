@@ -1,3 +1,4 @@
+import type { ApplicationDefaults } from '../model/application-defaults.ts';
 import type { DrainMark } from '../model/drain.ts';
 import type { CommittedOffset } from '../model/group.ts';
 import type { KnownTopics } from '../model/known-topics.ts';
@@ -36,6 +37,8 @@ export type GroupMetadataRecord = {
     readonly failedDescriptionTopologyEpoch: number;
     /** Stored in a tagged field, which a release that does not maintain it drops with its first change. */
     readonly knownTopics?: KnownTopics;
+    /** Stored in the same way. */
+    readonly applicationDefaults?: ApplicationDefaults;
   } | null;
 };
 

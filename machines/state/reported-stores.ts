@@ -16,6 +16,7 @@ import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import type { KeyValue } from '../model/topology.ts';
+import { isPropertyTag, propertyKey } from './reported-properties.ts';
 
 export const GUARANTEE_TAG = 'headgate.processing.guarantee';
 export const STORE_TAG_PREFIX = 'headgate.store.';
@@ -42,8 +43,8 @@ const cache = new WeakMap<Group['reportCounts'], Movable & { readonly stores: St
 const withoutWarmups = new WeakMap<GroupSettings, GroupSettings>();
 
 /** Whether a client tag belongs to the library's report, and not to the application. */
-export function isReportTag({ key }: KeyValue): boolean {
-  return key === GUARANTEE_TAG || key.startsWith(STORE_TAG_PREFIX);
+export function isReportTag(tag: KeyValue): boolean {
+  return tag.key === GUARANTEE_TAG || tag.key.startsWith(STORE_TAG_PREFIX) || isPropertyTag(tag);
 }
 
 /** Whether the member reports its stores. One with the library of release 0.9.2 does not. */
@@ -184,11 +185,12 @@ function adjustCounts(
 }
 
 /** Returns undefined for any other tag, and for a value that only a later library may send. */
-function reportKey({ key, value }: KeyValue): string | undefined {
+function reportKey(tag: KeyValue): string | undefined {
+  const { key, value } = tag;
   if (key === GUARANTEE_TAG)
     return value === AT_LEAST_ONCE || value === EXACTLY_ONCE ? value : undefined;
   const isStore = key.startsWith(STORE_TAG_PREFIX) && (value === 'unlogged' || value === 'custom');
-  return isStore ? `${value}:${key.slice(STORE_TAG_PREFIX.length)}` : undefined;
+  return isStore ? `${value}:${key.slice(STORE_TAG_PREFIX.length)}` : propertyKey(tag);
 }
 
 function storesText(names: readonly string[]): string {

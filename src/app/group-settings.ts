@@ -1,6 +1,14 @@
 import type { Log, SettingsPort } from '../../actors/ports.ts';
 import type { BrokerGroupSettings } from '../../machines/config/group-config.ts';
-import { resolveGroupSettings } from '../../machines/config/resolve-group-settings.ts';
+import {
+  resolveGroupSettings,
+  withApplicationDefaults,
+} from '../../machines/config/resolve-group-settings.ts';
+import {
+  type ApplicationDefaults,
+  NO_APPLICATION_DEFAULTS,
+  ONE_STANDBY,
+} from '../../machines/model/application-defaults.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
 import { brokerGroupSettings } from '../config/broker-group-settings.ts';
 import type { Config } from '../config/config.ts';
@@ -16,16 +24,25 @@ const ASSIGNMENT_INTERVAL = 'group.streams.assignment.interval.ms';
 /** The resource name under which Kafka keeps cluster-wide broker defaults. */
 const ALL_BROKERS = '';
 
+/** Returns undefined if this instance has no such group. */
+type StoredDefaults = (groupId: string) => ApplicationDefaults | undefined;
+
 /**
- * Caches each group's effective settings: its overrides on top of the broker's settings. Groups
- * without overrides share one object, and a heartbeat costs one map lookup.
+ * Caches each group's effective settings: its overrides on top of the broker's settings and the
+ * application's defaults. Groups with neither share one object, and a heartbeat costs only map lookups.
  */
 export class EffectiveGroupSettings implements SettingsPort {
   readonly #config: Config;
   readonly #overrides: ConfigOverrides;
   readonly #nodeId: string;
   readonly #log: Log;
+  readonly #storedDefaults: StoredDefaults | undefined;
   readonly #byGroup = new Map<string, GroupSettings>();
+  /** By the settings that the group would have without the application's defaults. */
+  readonly #byApplication = new WeakMap<
+    GroupSettings,
+    WeakMap<ApplicationDefaults, GroupSettings>
+  >();
   readonly #takeoverGroupIds = new Set<string>();
   #broker: BrokerGroupSettings;
   #defaults: GroupSettings;
@@ -35,12 +52,14 @@ export class EffectiveGroupSettings implements SettingsPort {
     overrides: ConfigOverrides;
     nodeId: number;
     log: Log;
+    storedDefaults?: StoredDefaults;
   }) {
     const { config, overrides, nodeId, log } = dependencies;
     this.#config = config;
     this.#overrides = overrides;
     this.#nodeId = String(nodeId);
     this.#log = log;
+    this.#storedDefaults = dependencies.storedDefaults;
     this.#broker = this.#resolveBroker();
     this.#defaults = this.#resolve(new Map());
     for (const groupId of overrides.names('group')) this.#refreshGroup(groupId);
@@ -50,13 +69,29 @@ export class EffectiveGroupSettings implements SettingsPort {
     });
   }
 
-  group(groupId: string): GroupSettings {
-    return this.#byGroup.get(groupId) ?? this.#defaults;
+  group(groupId: string, application = this.application(groupId)): GroupSettings {
+    const configured = this.#byGroup.get(groupId) ?? this.#defaults;
+    if (application === NO_APPLICATION_DEFAULTS) return configured;
+    const variants = this.#byApplication.getOrInsertComputed(configured, () => new WeakMap());
+    return variants.getOrInsertComputed(application, () =>
+      // The overrides have caused their warnings already.
+      resolveGroupSettings(
+        withApplicationDefaults(this.#broker, application),
+        this.#overrides.of('group', groupId),
+        () => {},
+      ),
+    );
   }
 
-  /** Whether any group has a takeover timeout. */
+  /** Returns the application's defaults that a group has durably stored. */
+  application(groupId: string): ApplicationDefaults {
+    return this.#storedDefaults?.(groupId) ?? NO_APPLICATION_DEFAULTS;
+  }
+
+  /** Whether any group has a takeover timeout, or would have one if its application had standbys. */
   get hasTakeovers(): boolean {
-    return this.#defaults.takeoverTimeoutMs > 0 || this.#takeoverGroupIds.size > 0;
+    const { allowsTakeovers, takeoverTimeoutMs } = this.#broker;
+    return (allowsTakeovers && takeoverTimeoutMs > 0) || this.#takeoverGroupIds.size > 0;
   }
 
   /** Returns the broker's effective settings. */
@@ -111,7 +146,8 @@ export class EffectiveGroupSettings implements SettingsPort {
     const overrides = this.#overrides.of('group', groupId);
     if (overrides.size === 0) this.#byGroup.delete(groupId);
     else this.#byGroup.set(groupId, this.#resolve(overrides, groupId));
-    if (this.#byGroup.get(groupId)?.takeoverTimeoutMs) this.#takeoverGroupIds.add(groupId);
+    if (overrides.size > 0 && this.group(groupId, ONE_STANDBY).takeoverTimeoutMs > 0)
+      this.#takeoverGroupIds.add(groupId);
     else this.#takeoverGroupIds.delete(groupId);
   }
 

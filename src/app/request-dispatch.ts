@@ -114,6 +114,7 @@ export function createConfigResources(
   const group = groupConfigResources({
     overrides,
     broker: () => settings.broker(),
+    application: (groupId) => settings.application(groupId),
     brokerSynonyms: (name) => broker.synonyms(name),
     behaviour: config.behaviour,
     ...(memory && { memory }),

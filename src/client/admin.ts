@@ -50,6 +50,8 @@ export type GroupConfig = {
   readonly name: string;
   readonly value: string | null;
   readonly source: number;
+  /** The synonym with the highest precedence. */
+  readonly origin: { readonly name: string; readonly value: string | null } | undefined;
 };
 export type DeletedGroup = {
   readonly groupId: string;
@@ -360,13 +362,15 @@ export class AdminClient {
         resources: [
           { resourceType: GROUP_RESOURCE, resourceName: groupId, configurationKeys: null },
         ],
+        includeSynonyms: true,
       });
       const result = firstEntry(response.results, 'DescribeConfigs');
       throwIfError(result, `show the settings of group "${groupId}"`);
-      return result.configs.map(({ name, value: text, configSource }) => ({
+      return result.configs.map(({ name, value: text, configSource, synonyms }) => ({
         name,
         value: text,
         source: configSource,
+        origin: synonyms[0],
       }));
     });
   }

@@ -10,7 +10,11 @@ export function brokerGroupSettings(
   values: SettingValues,
   explicit: Pick<
     BrokerGroupSettings,
-    'assignorsExplicit' | 'disconnectTimeoutExplicit' | 'numWarmupReplicasExplicit'
+    | 'assignorsExplicit'
+    | 'disconnectTimeoutExplicit'
+    | 'numStandbyReplicasExplicit'
+    | 'numWarmupReplicasExplicit'
+    | 'rackAwareAssignmentTagsExplicit'
   >,
 ): BrokerGroupSettings {
   return {
@@ -25,6 +29,7 @@ export function brokerGroupSettings(
     heartbeatIntervalMsMin: values['group.streams.min.heartbeat.interval.ms'],
     heartbeatIntervalMsMax: values['group.streams.max.heartbeat.interval.ms'],
     numStandbyReplicas: values['group.streams.num.standby.replicas'],
+    numStandbyReplicasExplicit: explicit.numStandbyReplicasExplicit,
     numStandbyReplicasMax: values['group.streams.max.standby.replicas'],
     initialRebalanceDelayMs: values['group.streams.initial.rebalance.delay.ms'],
     assignmentIntervalMs: values['group.streams.assignment.interval.ms'],
@@ -38,6 +43,7 @@ export function brokerGroupSettings(
     numWarmupReplicasMax: values['group.streams.max.warmup.replicas'],
     acceptableRecoveryLag: values['group.streams.acceptable.recovery.lag'],
     rackAwareAssignmentTags: values['group.streams.rack.aware.assignment.tags'],
+    rackAwareAssignmentTagsExplicit: explicit.rackAwareAssignmentTagsExplicit,
     assignors: values['group.streams.assignors'],
     assignorsExplicit: explicit.assignorsExplicit,
   };

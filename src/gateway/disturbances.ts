@@ -26,7 +26,7 @@ const MEMBER_APIS = [
 type MemberApi = (typeof MEMBER_APIS)[number];
 
 type TakeoverSettings = {
-  /** Whether any group has a takeover timeout. */
+  /** Whether any group may have a takeover timeout. */
   readonly hasTakeovers: boolean;
   group(groupId: string): { readonly takeoverTimeoutMs: number };
 };

@@ -7,6 +7,7 @@ import {
   validateGroupConfigs,
 } from '../../machines/config/group-configs.ts';
 import { SESSION_TIMEOUT, takeoverAdvice } from '../../machines/config/streams-group-configs.ts';
+import type { ApplicationDefaults } from '../../machines/model/application-defaults.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { nearestName } from '../config/nearest-name.ts';
 import { alterOverrides } from './alter-overrides.ts';
@@ -16,6 +17,7 @@ export type GroupConfigDependencies = {
   readonly overrides: OverrideStore;
   /** Returns the effective broker-level group settings. */
   readonly broker: () => BrokerGroupSettings;
+  readonly application: (groupId: string) => ApplicationDefaults;
   /** Returns a broker setting's value from each source, highest precedence first. */
   readonly brokerSynonyms: (name: string) => readonly BrokerSynonym[];
   readonly behaviour: Behaviour;
@@ -35,7 +37,7 @@ export type BrokerSynonym = ConfigSynonym & {
 
 /** Exposes group configs as GROUP resources. A group can be configured before it exists. */
 export function groupConfigResources(dependencies: GroupConfigDependencies): ConfigResources {
-  const { overrides, broker, brokerSynonyms, behaviour, memory } = dependencies;
+  const { overrides, broker, application, brokerSynonyms, behaviour, memory } = dependencies;
 
   function validate(
     groupId: string,
@@ -76,6 +78,7 @@ export function groupConfigResources(dependencies: GroupConfigDependencies): Con
       describeGroupConfigs({
         overrides: overrides.of('group', name),
         broker: broker(),
+        application: application(name),
         brokerSynonyms,
         names: null,
         behaviour,

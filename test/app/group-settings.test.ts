@@ -104,6 +104,26 @@ describe('EffectiveGroupSettings', () => {
     );
   });
 
+  it("caches the settings with an application's defaults until a config changes", async () => {
+    const { effective, set } = await open();
+    const application = { numStandbyReplicas: 1, rackAwareAssignmentTags: 'zone,rack' };
+    expect(effective.group('g', application))
+      .to.equal(effective.group('g', application))
+      .and.deep.include({ numStandbyReplicas: 1, rackAwareAssignmentTags: ['zone', 'rack'] });
+    await set('group', 'g', 'streams.num.standby.replicas', '2');
+    const counts = ['g', 'other'].map((id) => effective.group(id, application).numStandbyReplicas);
+    expect(counts).to.deep.equal([2, 1]);
+  });
+
+  it("counts a takeover timeout that awaits an application's standbys", async () => {
+    const { effective, set } = await open();
+    expect(effective.hasTakeovers).to.equal(false);
+    await set('group', 'g', 'streams.takeover.timeout.ms', '4000');
+    expect(effective.hasTakeovers).to.equal(true);
+    const server = await open({ 'group.streams.takeover.timeout.ms': '4000' });
+    expect(server.effective.hasTakeovers).to.equal(true);
+  });
+
   it('shares one object among groups without overrides', async () => {
     const { effective, set } = await open();
     expect(effective.group('a')).to.equal(effective.group('b'));

@@ -123,6 +123,18 @@ const CASES = {
     key: METADATA_KEY,
     value: bytes(EPOCH_AND_HASH, '01 904e 05 01', '01 00 01 00'),
   },
+  "a group with its application's defaults": {
+    record: {
+      type: 'groupMetadata',
+      groupId: 'g',
+      value: {
+        ...METADATA,
+        applicationDefaults: { numStandbyReplicas: 1, rackAwareAssignmentTags: 'a,b' },
+      },
+    },
+    key: METADATA_KEY,
+    value: bytes(EPOCH_AND_HASH, '01 914e 0a 01', '00000001 04612c62 00'),
+  },
   'a member that has borrowed an identity, as release 3a794f68 wrote it': {
     record: {
       type: 'memberMetadata',

@@ -4,15 +4,18 @@ import {
   MOVABLE_STORES,
   NUM_STANDBY_REPLICAS,
   NUM_WARMUP_REPLICAS,
+  RACK_AWARE_TAGS,
   SILENCED_CAUSES,
   STANDBY_REQUIRED,
   TAKEOVER_TIMEOUT,
 } from '../../../machines/config/streams-group-configs.ts';
 import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
+import { STANDBYS_PROPERTY, TAGS_PROPERTY } from '../../../machines/model/application-defaults.ts';
 import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
 import type { Group } from '../../../machines/model/group.ts';
+import { agreedProperties } from '../../../machines/state/reported-properties.ts';
 import { unmovableStores, updateReportCounts } from '../../../machines/state/reported-stores.ts';
-import type { AdminClient, DescribedGroup } from '../../client/admin.ts';
+import type { AdminClient, DescribedGroup, GroupConfig } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
 import { nearestName } from '../../config/nearest-name.ts';
@@ -67,11 +70,7 @@ export async function configureGroup(
   if (changes.size > 0) await client.alterGroupConfigs(groupId, changes);
   const configs = (await client.groupConfigs(groupId))
     .filter(({ name }) => name.startsWith(STREAMS_PREFIX))
-    .map(({ name, value, source }) => ({
-      name,
-      value,
-      source: SOURCES.get(source) ?? String(source),
-    }));
+    .map((config) => ({ name: config.name, value: config.value, source: describeSource(config) }));
   const group = await inspectGroup(client, groupId, parseList(changes.get(MOVABLE_STORES) ?? ''));
   if (group.isMissing) {
     io.err(
@@ -93,6 +92,14 @@ type ConfigEntry = {
   readonly value: string | null;
   readonly source: string;
 };
+
+function describeSource({ value, source, origin }: GroupConfig): string {
+  if (origin?.name !== STANDBYS_PROPERTY && origin?.name !== TAGS_PROPERTY)
+    return SOURCES.get(source) ?? String(source);
+  return origin.value === value
+    ? 'application'
+    : `application (${origin.value} exceeds the server's limit)`;
+}
 
 function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChanges): string[] {
   const settingOf = (key: string) => configs.find(({ name }) => name === key)?.value;
@@ -198,11 +205,18 @@ function withUnmovableStores(
   { members }: InspectedGroup,
 ): readonly ConfigEntry[] {
   const movableStores = parseList(configs.find(({ name }) => name === MOVABLE_STORES)?.value ?? '');
-  const { unlogged, custom } = unmovableStores(countReports(members), { movableStores });
+  const reports = countReports(members);
+  const { unlogged, custom } = unmovableStores(reports, { movableStores });
+  const { numStandbyReplicas = 0, rackAwareAssignmentTags = '' } = agreedProperties(reports);
   return configs.map((config) => {
     const { name, value, source } = config;
     if (name === NUM_WARMUP_REPLICAS && source === 'default' && custom.length > 0)
       return { name, value: '0', source: 'default for a custom store' };
+    const isReported =
+      (name === NUM_STANDBY_REPLICAS && numStandbyReplicas > 0) ||
+      (name === RACK_AWARE_TAGS && rackAwareAssignmentTags !== '');
+    if (isReported && source === 'default' && custom.length > 0)
+      return { ...config, source: 'default for a custom store' };
     const removesEarly =
       (name === TAKEOVER_TIMEOUT && Number(value) > 0) ||
       (name === DISCONNECT_TIMEOUT && Number(value) >= 0);

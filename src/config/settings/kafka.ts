@@ -34,7 +34,7 @@ export const streamsSettings = {
   'group.streams.num.standby.replicas': int(
     0,
     { min: 0 },
-    'The number of standby replicas for each stateful task.',
+    "The number of standby replicas for each stateful task. If it is set, even to 0, it overrides an application's own number.",
   ),
   'group.streams.max.standby.replicas': int(
     2,
@@ -102,7 +102,7 @@ export const streamsSettings = {
   'group.streams.rack.aware.assignment.tags': list<string>(
     [],
     {},
-    "The client tag keys across which a task's replicas are spread, in order of priority.",
+    "The client tag keys across which a task's replicas are spread, in order of priority. If it is set, it overrides an application's own list.",
   ),
   'group.streams.topology.description.plugin.class': optional(
     {

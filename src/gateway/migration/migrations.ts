@@ -1,6 +1,7 @@
 import type { GroupWatcher, Log, SettingsPort } from '../../../actors/ports.ts';
 import { hasClassicMembers } from '../../../machines/membership/migration-phase.ts';
 import { findPredecessors } from '../../../machines/membership/predecessor.ts';
+import { ONE_STANDBY } from '../../../machines/model/application-defaults.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { shardOf } from '../../../machines/model/ids.ts';
 import { type MigrationPolicy, policyAllows } from '../../../machines/model/migration.ts';
@@ -214,7 +215,8 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
     const context = {
       groupId,
       policy,
-      settings: settings.group(groupId),
+      // A group takeover keeps the members' standbys, unless a config turns them off.
+      settings: settings.group(groupId, ONE_STANDBY),
       blockers: this.blockers(groupId),
     };
     if (group !== undefined && (group.members.size > 0 || !upstream?.members.length))

@@ -29,9 +29,9 @@ const NOT_STREAMS = groupBlocker(
   'Check the group id, and that no other gateway coordinates the group.',
 );
 const STANDBY_WARNING =
-  'The members have standby tasks, which the migration removes unless you set streams.num.standby.replicas for the group.';
+  'The members have standby tasks, which the migration removes because the group or the server is configured without standbys. To keep them, set streams.num.standby.replicas for the group.';
 const TAGS_WARNING =
-  'The members have client tags, which do not affect standby placement unless you set streams.rack.aware.assignment.tags for the group.';
+  'The members have client tags, which do not affect standby placement until the application runs in direct mode, unless you set streams.rack.aware.assignment.tags for the group.';
 const STATIC_WARNING =
   'The group has static members. Kafka Streams 4.2 and 4.3 do not start with both group.instance.id and group.protocol=streams.';
 const NO_MEMBERS = 'The group has no members, so the application can start with either protocol.';

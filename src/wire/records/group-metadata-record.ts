@@ -1,4 +1,4 @@
-/** Converts the value of the group metadata record, which also holds the group's known topics. */
+/** Converts the value of the group metadata record, which also holds the group's known topics and application defaults. */
 
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { GroupMetadataRecord } from '../../../machines/state/records.ts';
@@ -18,6 +18,7 @@ export function encodeGroupMetadata({ groupEpoch, knownTopics, ...fields }: Valu
   const stored: StoredValue = {
     ...fields,
     epoch: groupEpoch,
+    applicationDefaults: fields.applicationDefaults ?? null,
     knownTopics:
       knownTopics === undefined
         ? null
@@ -38,10 +39,13 @@ export function encodeGroupMetadata({ groupEpoch, knownTopics, ...fields }: Valu
 export function decodeGroupMetadata(bytes: Buffer): Value {
   const reader = new Reader(bytes);
   const decode = codecs.decoder(reader.i16());
-  const { epoch, knownTopics, lastAssignmentConfigs, ...fields } = decode(reader) as StoredValue;
+  const { epoch, knownTopics, applicationDefaults, lastAssignmentConfigs, ...fields } = decode(
+    reader,
+  ) as StoredValue;
   const value = {
     groupEpoch: epoch,
     ...fields,
+    ...(applicationDefaults !== null && { applicationDefaults }),
     lastAssignmentConfigs: (lastAssignmentConfigs ?? []).toSorted((a, b) =>
       byCodeUnits(a.key, b.key),
     ),

@@ -28,10 +28,16 @@ const knownTopics = struct({
   isReset: bool,
 });
 
-/** Record type 17 with Headgate's tagged field, which Kafka skips. */
+const applicationDefaults = struct({ numStandbyReplicas: i32, rackAwareAssignmentTags: str });
+
+/** Record type 17 with Headgate's tagged fields, which Kafka skips. */
 export const storedGroupMetadataValue = message(
   { versions: [0, 0], flexibleSince: 0 },
-  { ...groupMetadataFields, knownTopics: knownTopics.nullable().tagged(10_000) },
+  {
+    ...groupMetadataFields,
+    knownTopics: knownTopics.nullable().tagged(10_000),
+    applicationDefaults: applicationDefaults.nullable().tagged(10_001),
+  },
 );
 
 const endpoint = struct({

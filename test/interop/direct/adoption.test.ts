@@ -77,6 +77,15 @@ extended(() => {
 
     const isStable = () => shows(/\bStable\b/, 'describe', ...login('alice'));
 
+    async function keepsStandby(): Promise<void> {
+      await app.group('a standby on each instance', ({ members }) =>
+        members.every(({ assigned }) => assigned.standby.length > 0),
+      );
+      expect(await groups('config', ...login('bob'))).to.match(
+        /standby.replicas +1 +application$/m,
+      );
+    }
+
     async function start(name: string, config: Properties): Promise<void> {
       await app.start(name, { config, stateDir: join(app.cluster.folder, name) });
       const isRunning = async () =>
@@ -99,7 +108,7 @@ extended(() => {
       cleanUps.push(() => secure.stop());
       await secure.addAcls('headgate', GATEWAY_ACLS);
       await secure.addAcls('alice', applicationAcls(ID, []));
-      await secure.addAcls('bob', [['ALTER_CONFIGS', 'GROUP', ID]]);
+      await secure.addAcls('bob', [['DESCRIBE_CONFIGS', 'GROUP', ID]]);
       const brokers = secure.secureBootstrap;
       const folder = mkdtempSync(join(tmpdir(), 'headgate-adoption-'));
       cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
@@ -133,10 +142,10 @@ extended(() => {
     });
 
     it('step 2 migrates it, after which an instance can be drained', async () => {
-      await groups('config', ...login('bob'), '--set', 'streams.num.standby.replicas=1');
       await groups('migration', ...admin(), '--check');
       await restartAll(propertiesUnder('Through the gateway'), isStable);
       await shows(/orders +Hosted +0 +2 /, 'migration');
+      await keepsStandby();
       await groups('drain', ...admin(), '--client-id', 'orders-1');
       expect(await app.partitionsOf('1')).to.deep.equal([]);
     });
@@ -145,6 +154,7 @@ extended(() => {
       await restartAll(propertiesUnder('In direct mode'), isStable);
       await shows(/ direct .* direct /s, 'members', ...login('alice'));
       await app.settled(INSTANCES.length);
+      await keepsStandby();
       await app.borrows(...INSTANCES);
       await headgate.kill();
       for (const name of INSTANCES) await app.metricBecomes(name, 'headgate-available', 0);
@@ -157,6 +167,7 @@ extended(() => {
       await restartAll(propertiesUnder('Through the gateway'), isStable);
       const { members } = await app.settled(INSTANCES.length);
       expect(members.map(({ isDirect }) => isDirect)).to.deep.equal([false, false]);
+      await keepsStandby();
     });
 
     it('the way back from step 2 returns its group to the brokers', async () => {

@@ -20,6 +20,7 @@ import { useCluster } from './use-cluster.ts';
 
 const CLASSIC_VERSIONS = ['4.4.0', '3.9.2'];
 const INSTANCES = ['a', 'b'];
+const PROPERTIES = { ...EXACTLY_ONCE, 'num.standby.replicas': 1 };
 /** The wait of the way back, in which the placeholder leaves. */
 const RELEASE_MS = 20_000;
 
@@ -64,7 +65,7 @@ extendedSuite('a full stop into direct mode, with default settings', function ()
   async function migrate(version: string): Promise<void> {
     const id = `from-${version.replaceAll('.', '')}`;
     const { brokers, folder, client } = cluster();
-    const options = { ...SLOW_FEED, shape: 'count', config: EXACTLY_ONCE };
+    const options = { ...SLOW_FEED, shape: 'count', config: PROPERTIES };
     const app = new DirectApplication(id, cluster(), gateway, options);
     const stateDirOf = (name: string, disk = 'kept') => join(folder, `${id}-${disk}-${name}`);
     async function runClassic(disk?: string): Promise<readonly Instance[]> {
@@ -72,7 +73,7 @@ extendedSuite('a full stop into direct mode, with default settings', function ()
         const settings = {
           ...{ bootstrap: brokers, applicationId: id, protocol: 'classic', shape: 'count' },
           ...{ in: app.input, out: app.output, stateDir: stateDirOf(name, disk) },
-          config: { ...CLIENT_DEFAULTS, ...EXACTLY_ONCE, 'statestore.cache.max.bytes': 0 },
+          config: { ...CLIENT_DEFAULTS, ...PROPERTIES, 'statestore.cache.max.bytes': 0 },
         };
         return new JavaProgram({ name: 'StreamsApp', version }, JSON.stringify(settings));
       });
@@ -90,8 +91,6 @@ extendedSuite('a full stop into direct mode, with default settings', function ()
     await app.createTopics();
     await app.feed(4);
     const classic = await runClassic();
-    const standby = ['--set', 'streams.num.standby.replicas=1'];
-    await groups('config', id, '--bootstrap', gateway.bootstrap, ...standby);
 
     const lineCounts = classic.map(({ lines }) => lines.length);
     await app.start('early');

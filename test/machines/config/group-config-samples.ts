@@ -23,6 +23,8 @@ export const BROKER: BrokerGroupSettings = {
   taskOffsetIntervalMsMin: 15_000,
   numWarmupReplicas: 2,
   numWarmupReplicasExplicit: false,
+  numStandbyReplicasExplicit: false,
+  rackAwareAssignmentTagsExplicit: false,
   numWarmupReplicasMax: 20,
   acceptableRecoveryLag: 10_000n,
   rackAwareAssignmentTags: [],

@@ -13,6 +13,7 @@ import { DrainFixture } from '../../support/machines/drain-fixture.ts';
 import { GROUP_SETTINGS } from '../../support/machines/in-memory-coordinator.ts';
 import {
   CUSTOM_REPORT,
+  propertyReport,
   storeReport,
   UNLOGGED_REPORT,
 } from '../../support/machines/store-reports.ts';
@@ -91,6 +92,7 @@ describe('the reported stores of a group', () => {
     const epochs = [
       [zone('a')],
       [zone('a'), ...UNLOGGED_REPORT],
+      [zone('a'), ...propertyReport(0)],
       [zone('a'), ...CUSTOM_REPORT],
       [zone('b'), ...CUSTOM_REPORT],
     ].map((clientTags) => {
@@ -98,7 +100,7 @@ describe('the reported stores of a group', () => {
       fixture.leave('A', { instanceId: 'i', memberEpoch: -2 });
       return fixture.group.groupEpoch;
     });
-    expect(epochs).to.deep.equal([2, 2, 2, 3]);
+    expect(epochs).to.deep.equal([2, 2, 2, 2, 3]);
   });
 });
 

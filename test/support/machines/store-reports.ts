@@ -15,3 +15,16 @@ export function storeReport(
 
 export const UNLOGGED_REPORT: readonly KeyValue[] = storeReport({ counts: 'unlogged' });
 export const CUSTOM_REPORT: readonly KeyValue[] = storeReport({ shared: 'custom' });
+
+/** Returns a whole report, with the application's number of standbys and its rack-aware tags. */
+export function propertyReport(
+  standbys: number | string,
+  rackAwareTags = '',
+  stores: Readonly<Record<string, string>> = {},
+): readonly KeyValue[] {
+  return [
+    ...storeReport(stores),
+    { key: 'headgate.num.standby.replicas', value: String(standbys) },
+    { key: 'headgate.rack.aware.assignment.tags', value: rackAwareTags },
+  ];
+}

@@ -69,6 +69,7 @@ export async function standaloneDependencies(
       topic: new TopicConfigResources(catalogue),
       broker,
       group: groupConfigResources({
+        application: (groupId) => groupSettings.application(groupId),
         overrides,
         broker: () => groupSettings.broker(),
         brokerSynonyms: broker.synonyms,

@@ -60,7 +60,7 @@ public final class DirectConsumer extends ConsumerWrapper {
       StreamsRebalanceData topology = rebalanceData.orElseThrow(DirectConfig::classicProtocol);
       StateInternals state = new StateInternals(config);
       tasks = state.tasks();
-      stores = InstanceStores.attach(state, topology, groupId, member.isExactlyOnce);
+      stores = InstanceStores.attach(state, topology, groupId, member.isExactlyOnce, config);
       OutageMonitor monitor = new OutageMonitor(member, servers, consumer.metricsRegistry());
       Timer timer = KafkaInternals.heartbeatTimer(consumer);
       CoordinatorRequestManager coordinatorManager = KafkaInternals.coordinatorManager(consumer);

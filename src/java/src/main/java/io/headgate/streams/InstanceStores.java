@@ -21,9 +21,20 @@ final class InstanceStores {
   final LocalCopies copies;
 
   private InstanceStores(
-      StateInternals state, StreamsRebalanceData topology, String groupId, boolean isExactlyOnce) {
+      StateInternals state,
+      StreamsRebalanceData topology,
+      String groupId,
+      boolean isExactlyOnce,
+      Map<String, ?> config) {
+    ApplicationProperties.warnOfShortSession(groupId, config);
     StoreSurvey survey = state.survey(topology);
-    report = new StoreReport(groupId, isExactlyOnce, survey.unlogged(), survey.custom());
+    report =
+        new StoreReport(
+            groupId,
+            isExactlyOnce,
+            survey.unlogged(),
+            survey.custom(),
+            ApplicationProperties.tagsOf(config));
     copies =
         new LocalCopies(
             survey, state.directory(), state.admin(), groupId, isExactlyOnce, report::isMovable);
@@ -43,11 +54,15 @@ final class InstanceStores {
 
   /** Guards the restorations of the stream thread that the calling thread is creating. */
   static InstanceStores attach(
-      StateInternals state, StreamsRebalanceData topology, String groupId, boolean isExactlyOnce) {
+      StateInternals state,
+      StreamsRebalanceData topology,
+      String groupId,
+      boolean isExactlyOnce,
+      Map<String, ?> config) {
     InstanceStores stores = find(state.instanceKey());
     if (stores == null) {
       // No lock is held here, because the check of the global stores can wait for the brokers.
-      stores = new InstanceStores(state, topology, groupId, isExactlyOnce);
+      stores = new InstanceStores(state, topology, groupId, isExactlyOnce, config);
       remember(state.instanceKey(), stores);
     }
     state.guardRestorations(stores.copies);

@@ -14,7 +14,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Tells Headgate about the stores that a drain would damage, and learns which of them the operator
- * has listed as movable. All threads of one KafkaStreams share it. See docs/stores.md.
+ * has listed as movable. The report includes the {@link ApplicationProperties}. All threads of one
+ * KafkaStreams share it. See docs/stores.md.
  */
 final class StoreReport {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
@@ -25,24 +26,33 @@ final class StoreReport {
   private final boolean isExactlyOnce;
   private final Set<String> unlogged;
   private final Set<String> custom;
+  private final List<KeyValue> properties;
 
   /** The group's {@code streams.movable.stores}. It is null until Headgate has answered. */
   private volatile List<String> movable;
 
-  StoreReport(String groupId, boolean isExactlyOnce, Set<String> unlogged, Set<String> custom) {
+  StoreReport(
+      String groupId,
+      boolean isExactlyOnce,
+      Set<String> unlogged,
+      Set<String> custom,
+      List<KeyValue> properties) {
     this.groupId = groupId;
     this.isExactlyOnce = isExactlyOnce;
     this.unlogged = unlogged;
     this.custom = custom;
+    this.properties = properties;
   }
 
   /** Adds the report to the client tags of a join, which Headgate stores with the member. */
   List<KeyValue> addTo(List<KeyValue> clientTags) {
     List<KeyValue> tags = new ArrayList<>(clientTags == null ? List.of() : clientTags);
     tags.removeIf(tag -> tag.key().equals(GUARANTEE_TAG) || tag.key().startsWith(STORE_TAG_PREFIX));
+    tags.removeIf(tag -> properties.stream().anyMatch(own -> own.key().equals(tag.key())));
     tags.add(tag(GUARANTEE_TAG, isExactlyOnce ? "exactly_once_v2" : "at_least_once"));
     unlogged.forEach(name -> tags.add(tag(STORE_TAG_PREFIX + name, "unlogged")));
     custom.forEach(name -> tags.add(tag(STORE_TAG_PREFIX + name, "custom")));
+    tags.addAll(properties);
     return tags;
   }
 
@@ -118,7 +128,7 @@ final class StoreReport {
         .collect(Collectors.joining(", "));
   }
 
-  private static String quoteForShell(String word) {
+  static String quoteForShell(String word) {
     return word.matches("[\\w./:,=-]+") ? word : "'" + word.replace("'", "'\"'\"'") + "'";
   }
 }

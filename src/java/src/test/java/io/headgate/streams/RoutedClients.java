@@ -64,7 +64,8 @@ abstract class RoutedClients {
   final CoordinatorRequestManager coordinatorManager =
       new CoordinatorRequestManager(new LogContext(), 100, 1_000, "app");
   final List<ClientResponse> responses = new ArrayList<>();
-  final StoreReport stores = new StoreReport("app", false, Set.of("counts"), Set.of("rows"));
+  final StoreReport stores =
+      new StoreReport("app", false, Set.of("counts"), Set.of("rows"), List.of());
   boolean isUnsubscribing;
 
   /** When the router last made the thread's commit due. */

@@ -35,7 +35,7 @@ final class StoreReportTest extends RoutedClients {
   void reportsExactlyOnceAlsoWithoutSuchStores() {
     assertEquals(
         List.of("headgate.processing.guarantee=exactly_once_v2"),
-        textOf(new StoreReport("app", true, Set.of(), Set.of()).addTo(null)));
+        textOf(new StoreReport("app", true, Set.of(), Set.of(), List.of()).addTo(null)));
   }
 
   @Test
