@@ -64,7 +64,7 @@ async function handleHandBack(
   if (status.phase !== 'Upstream') return json(status);
   // In this phase, the blockers and warnings concern a takeover.
   const nextStep = 'There is nothing to hand back: this gateway does not coordinate the group.';
-  return json({ ...status, blockers: [], warnings: [], nextStep });
+  return json({ ...status, blockers: [], warnings: [], hasUnequalInputs: undefined, nextStep });
 }
 
 function requireMigrations(groupId: string, { migrations }: AdminDependencies): MigrationAdmin {

@@ -17,7 +17,10 @@ export type StaleInputs = {
   readonly removed: PartitionsByTopic;
 };
 
-export function inputNames({ sourceTopics, repartitionSourceTopics }: Subtopology): string[] {
+export function inputNames({
+  sourceTopics,
+  repartitionSourceTopics,
+}: Pick<Subtopology, 'sourceTopics' | 'repartitionSourceTopics'>): string[] {
   return [...new Set([...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)])];
 }
 

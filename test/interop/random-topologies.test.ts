@@ -1,55 +1,22 @@
 import { expect } from 'chai';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
-import type { ConfiguredTopology, Topology } from '../../machines/model/topology.ts';
+import type { ConfiguredTopology } from '../../machines/model/topology.ts';
 import { configureTopology } from '../../machines/topology/internal-topics.ts';
-import { copartitionedTopics, validateTopology } from '../../machines/topology/topology.ts';
+import { validateTopology } from '../../machines/topology/topology.ts';
 import { topicsOf } from '../support/machines/topology-samples.ts';
-import { oracleScript, run } from '../support/oracle.ts';
 import { requireKafka } from '../support/prerequisites.ts';
-import { isReplay, seeds } from '../support/seeds.ts';
+import { isReplay, SEED, seeds } from '../support/seeds.ts';
+import { type Counts, isValid, label, type Sample, sampleTopologies } from './random-samples.ts';
 
 const SEEDS = seeds(500);
 const KIP = resolveBehaviour('kip');
 const KAFKA = resolveBehaviour('kafka');
-
-type Counts = Readonly<Record<string, number>>;
-/** A line of `RandomTopologies.java`. */
-type Sample = {
-  readonly seed: number;
-  readonly steps: readonly string[];
-  readonly sources: Counts;
-  readonly topology: Topology;
-  readonly classic: Counts | null;
-  readonly broker: Counts | null;
-};
-
-const label = ({ seed, steps, sources }: Sample): string =>
-  `seed ${seed}: ${steps.join(' ')} ${JSON.stringify(sources)}`;
 
 const configure = (sample: Sample, existing: Counts, behaviour = KIP): ConfiguredTopology =>
   configureTopology(sample.topology, topicsOf({ ...sample.sources, ...existing }), behaviour);
 
 const toCreate = ({ missingInternalTopics }: ConfiguredTopology): Counts =>
   Object.fromEntries(missingInternalTopics.map(({ name, partitions }) => [name, partitions]));
-
-/** Checks explicit counts, copartitioning and changelog sizes, independently of Headgate's sizing. */
-function isValid({ topology, sources }: Sample, internal: Counts): boolean {
-  const countOf = (name: string): number => internal[name] ?? sources[name] ?? Number.NaN;
-  return topology.subtopologies.every((subtopology) => {
-    const { sourceTopics, repartitionSourceTopics, stateChangelogTopics } = subtopology;
-    const inputs = [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)];
-    const tasks = Math.max(...inputs.map(countOf));
-    return (
-      repartitionSourceTopics.every(({ name, partitions }) =>
-        [0, countOf(name)].includes(partitions),
-      ) &&
-      stateChangelogTopics.every(({ name }) => countOf(name) === tasks) &&
-      subtopology.copartitionGroups.every(
-        (group) => new Set(copartitionedTopics(subtopology, group).map(countOf)).size <= 1,
-      )
-    );
-  });
-}
 
 /** Returns all topics, each half, each kind, and the subsets that lack or have only one repartition topic. */
 function subsetsOf(counts: Counts): readonly Counts[] {
@@ -74,10 +41,7 @@ describe("random DSL topologies that Kafka's own classes have sized", function (
 
   before(async function () {
     requireKafka(this);
-    const args = [oracleScript, 'tool', 'RandomTopologies', `${SEEDS[0]}`, `${SEEDS.length}`];
-    const { code, output } = await run('bash', args, { timeoutMs: 580_000 });
-    expect(code, output.slice(-3_000)).to.equal(0);
-    samples = output.split('\n').flatMap((line) => (line.startsWith('{') ? JSON.parse(line) : []));
+    samples = await sampleTopologies(SEED, SEEDS.length);
     expect(samples).to.have.length.above(0.95 * SEEDS.length);
   });
 

@@ -13,6 +13,7 @@ type MigrationFlags = {
   readonly admin: AdminEndpoint;
   readonly json?: true;
   readonly check?: true;
+  readonly allowUnequalInputs?: true;
   readonly handBack?: true;
 };
 
@@ -22,9 +23,11 @@ export function addMigrationCommand(groups: Command, io: CommandIo): void {
     .description('show the progress of a migration between the classic and streams protocols')
     .addOption(adminOption())
     .option('--json', 'print JSON instead of a table')
-    .option('--check', 'exit with status 1 if anything blocks the next step')
+    .option('--check', 'exit with status 1 if anything blocks the next step, or tasks would stall')
+    .option('--allow-unequal-inputs', 'let --check pass inputs with different partition counts')
     .option('--hand-back', 'return a group that has only classic members to the cluster now')
-    .action(async (groupId: string, { admin, json, check, handBack }: MigrationFlags) => {
+    .action(async (groupId: string, flags: MigrationFlags) => {
+      const { admin, json, check, allowUnequalInputs, handBack } = flags;
       const path = `/groups/${encodeURIComponent(groupId)}/migration`;
       const status = await (handBack
         ? fetchAdmin<MigrationStatus>(admin, `${path}/hand-back`, {})
@@ -32,6 +35,11 @@ export function addMigrationCommand(groups: Command, io: CommandIo): void {
       io.out(json ? formatJson(status) : formatStatus(status));
       if (check && status.blockers.length > 0)
         throw new CommandError(`The migration of group "${groupId}" is blocked`);
+      if (check && status.hasUnequalInputs && !allowUnequalInputs) {
+        throw new CommandError(
+          `Group "${groupId}" has inputs with different partition counts, which would stall tasks. Apply a remedy from the warning. If the application will use direct mode or max.task.idle.ms=-1, add --allow-unequal-inputs`,
+        );
+      }
     });
 }
 

@@ -1,5 +1,6 @@
 /** Builds the status that `headgate groups migration` prints. */
 
+import { takeoverAdvice } from '../../../machines/config/streams-group-configs.ts';
 import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import type { MigrationPhase } from '../../../machines/model/migration.ts';
@@ -14,7 +15,7 @@ import {
   isClassicApplication,
   policyBlockers,
 } from './blockers.ts';
-import type { ObservedMember } from './classic-observer.ts';
+import { DEFAULT_TIMEOUTS, type ObservedMember } from './classic-observer.ts';
 import { assignedInputs } from './rehearsal.ts';
 import type { Blocker, MigrationMember, MigrationStatus } from './status.ts';
 
@@ -34,6 +35,8 @@ const TAGS_WARNING =
   'The members have client tags, which do not affect standby placement until the application runs in direct mode, unless you set streams.rack.aware.assignment.tags for the group.';
 const STATIC_WARNING =
   'The group has static members. Kafka Streams 4.2 and 4.3 do not start with both group.instance.id and group.protocol=streams.';
+export const UNEQUAL_INPUTS_REMEDIES =
+  "Use direct mode, whose Java library reads all partitions. Or give the subtopology's inputs the same partition count, or set max.task.idle.ms=-1 in the application, which then no longer orders its inputs by time.";
 const NO_MEMBERS = 'The group has no members, so the application can start with either protocol.';
 
 /** Checks whether a group that the cluster coordinates is ready for a takeover. */
@@ -73,6 +76,7 @@ export function* upstreamGroupStatus(
       (kind === 'incompatible' || kind === 'failure') &&
       !predicted.some((other) => other.text === text),
   );
+  const unequal = unequalInputWarnings(inspection);
   return {
     ...status,
     blockers: [
@@ -81,30 +85,55 @@ export function* upstreamGroupStatus(
       ...predicted,
       ...attempted,
     ],
-    warnings: takeoverWarnings(inspection, settings),
+    warnings: [...takeoverWarnings(groupId, inspection, settings), ...unequal],
+    ...(unequal.length > 0 && {
+      hasUnequalInputs: true,
+      nextStep: `First apply a remedy for the unequal inputs. ${status.nextStep}`,
+    }),
   };
 }
 
 /** Describes what may go wrong, depending on facts that the gateway cannot see. */
 function takeoverWarnings(
-  { members, blockers }: Inspection,
+  groupId: string,
+  { members }: Inspection,
   settings: GroupSettings,
 ): readonly string[] {
   const hasStandbys = members.some(({ assignment }) => assignment.standbyTasks.length > 0);
   const hasTags = members.some(({ subscription }) => subscription.clientTags.length > 0);
-  // The assignments reveal the partition counts only if they are complete.
-  const unequal = [...assignedInputs(blockers.length === 0 ? members : [])].filter(
-    ([, counts]) => new Set(counts.values()).size > 1,
-  );
   return [
     ...(hasStandbys && settings.numStandbyReplicas === 0 ? [STANDBY_WARNING] : []),
     ...(hasTags && settings.rackAwareAssignmentTags.length === 0 ? [TAGS_WARNING] : []),
     ...(members.some(({ instanceId }) => instanceId !== null) ? [STATIC_WARNING] : []),
-    ...unequal.map(([subtopologyId, counts]) => {
-      const pairs = truncateList([...counts].map(([topic, count]) => `${topic}=${count}`));
-      return `Subtopology ${subtopologyId} reads topics with different partition counts (${pairs}). The streams protocol refuses this if they are joined, or if a smaller one is reused as a changelog.`;
-    }),
+    ...sessionWarnings(groupId, members, settings),
   ];
+}
+
+/** A short session timeout is not carried over, because a takeover has risks that an operator must accept. */
+function sessionWarnings(
+  groupId: string,
+  members: Inspection['members'],
+  { sessionTimeoutMs, takeoverTimeoutMs }: GroupSettings,
+): readonly string[] {
+  const shortestMs = members.reduce(
+    (least, member) => Math.min(least, member.sessionTimeoutMs),
+    DEFAULT_TIMEOUTS.sessionTimeoutMs,
+  );
+  const isLost = shortestMs < Math.min(sessionTimeoutMs, DEFAULT_TIMEOUTS.sessionTimeoutMs);
+  if (!isLost || takeoverTimeoutMs > 0) return [];
+  return [
+    `The members' session timeout of ${shortestMs / 1000} s does not apply after the migration, so a failed host will pause its tasks for ${sessionTimeoutMs / 1000} s. ${takeoverAdvice(groupId, shortestMs)}`,
+  ];
+}
+
+function unequalInputWarnings({ members, blockers }: Inspection): readonly string[] {
+  // The assignments reveal the partition counts only if they are complete.
+  return [...assignedInputs(blockers.length === 0 ? members : [])]
+    .filter(([, counts]) => new Set(counts.values()).size > 1)
+    .map(([subtopologyId, counts]) => {
+      const pairs = truncateList([...counts].map(([topic, count]) => `${topic}=${count}`));
+      return `Subtopology ${subtopologyId} reads topics with different partition counts (${pairs}). Under the streams protocol, Kafka's client stalls each task whose partition one of them lacks. ${UNEQUAL_INPUTS_REMEDIES} Topics that are joined, or reused as a changelog, need the same count in any case.`;
+    });
 }
 
 function topologyWarnings(configured: ConfiguredTopology | undefined): readonly string[] {

@@ -41,6 +41,8 @@ export type MigrationStatus = {
   readonly members: readonly MigrationMember[];
   readonly blockers: readonly Blocker[];
   readonly warnings: readonly string[];
+  /** Present before a group takeover, if a warning names inputs with different partition counts. */
+  readonly hasUnequalInputs?: true;
   /** What happens next, or what the operator can do, once there are no blockers. */
   readonly nextStep: string;
 };

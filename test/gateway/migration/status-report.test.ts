@@ -42,7 +42,7 @@ const OBSERVED: ObservedMember = {
 };
 const REBALANCING = { isStable: false, protocolName: '' };
 
-function statusWith({ group, member, observed }: Changes) {
+function statusWith({ group, member, observed }: Changes, settings = GROUP_SETTINGS) {
   return runToCompletion(
     upstreamGroupStatus(
       {
@@ -55,7 +55,7 @@ function statusWith({ group, member, observed }: Changes) {
         ...group,
       },
       new Map([['m', { ...OBSERVED, ...observed }]]),
-      { groupId: 'g', policy: 'upgrade', settings: GROUP_SETTINGS, blockers: [] },
+      { groupId: 'g', policy: 'upgrade', settings, blockers: [] },
     ),
   );
 }
@@ -131,6 +131,24 @@ describe('the readiness of a classic group', () => {
       ],
     });
     expect(warnings({ memberAssignment })).to.include('different partition counts (in=2, table=1)');
+    expect(statusWith({ member: { memberAssignment } })).to.deep.include({
+      blockers: [],
+      hasUnequalInputs: true,
+    });
+    expect(statusWith({})).not.to.have.property('hasUnequalInputs');
+  });
+
+  it('names the command for failures if a short session timeout would be lost', () => {
+    const warnings = (sessionTimeoutMs: number, changes = {}) => {
+      const join = { isStreams: true, sessionTimeoutMs, rebalanceTimeoutMs: 300_000 };
+      return statusWith({ observed: { join } }, { ...GROUP_SETTINGS, ...changes }).warnings;
+    };
+    expect(warnings(10_000).join()).to.match(
+      /timeout of 10 s .* for 45 s\. .* headgate groups config g --set streams.takeover.timeout.ms=10000 /,
+    );
+    expect(warnings(45_000, { sessionTimeoutMs: 60_000 })).to.deep.equal([]);
+    expect(warnings(10_000, { takeoverTimeoutMs: 10_000 })).to.deep.equal([]);
+    expect(warnings(10_000, { sessionTimeoutMs: 10_000 })).to.deep.equal([]);
   });
 
   it('warns that standbys would be lost', () => {

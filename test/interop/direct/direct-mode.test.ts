@@ -23,6 +23,7 @@ import {
 } from './scenarios.ts';
 import { SPRING_BOOT } from './spring-scenario.ts';
 import { GUARDED_UPDATE } from './topology-scenarios.ts';
+import { resetPolicies } from './unequal-scenarios.ts';
 import { closeDuringOutage, OTHER_CLUSTER } from './unusable-headgate.ts';
 import { useCluster } from './use-cluster.ts';
 import { defineWrongSettings } from './wrong-settings.ts';
@@ -46,6 +47,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
       OTHER_CLUSTER,
       GUARDED_UPDATE,
       ABORTED_CANARY,
+      resetPolicies('unequal'),
       killed('crash', 'gateway'),
     ],
     (scenario) => cluster(scenario === UNREACHABLE || scenario === REFUSED ? 1 : 0),

@@ -2,16 +2,13 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Properties;
 import java.util.Set;
-import java.util.SplittableRandom;
 import java.util.TreeMap;
 import org.apache.kafka.clients.consumer.internals.StreamsGroupHeartbeatRequestManager;
 import org.apache.kafka.common.Cluster;
@@ -23,15 +20,9 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorMetadataImage;
 import org.apache.kafka.coordinator.group.streams.StreamsTopology;
-import org.apache.kafka.streams.KeyValue;
-import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.errors.TopologyException;
-import org.apache.kafka.streams.kstream.JoinWindows;
-import org.apache.kafka.streams.kstream.KStream;
-import org.apache.kafka.streams.kstream.KTable;
-import org.apache.kafka.streams.kstream.Repartitioned;
 import org.apache.kafka.streams.processor.TaskId;
 import org.apache.kafka.streams.processor.internals.ChangelogTopics;
 import org.apache.kafka.streams.processor.internals.InternalTopicConfig;
@@ -46,7 +37,7 @@ import org.apache.kafka.streams.processor.internals.assignment.CopartitionedTopi
 import org.slf4j.helpers.NOPLogger;
 
 /**
- * Builds random DSL topologies and lets Kafka's classes size their internal topics, without a broker.
+ * Lets Kafka's classes size the internal topics of {@link RandomDsl}'s topologies, without a broker.
  *
  * <p>The arguments are the first seed and the number of seeds. Each topology that the DSL accepts
  * prints one JSON line:
@@ -60,33 +51,27 @@ import org.slf4j.helpers.NOPLogger;
  * </pre>
  */
 public final class RandomTopologies {
-    private static final int[] WIDTHS = {1, 2, 3, 4, 6};
-    private static final int STEPS_MAX = 12;
     static final StreamsConfig CONFIG = new StreamsConfig(Map.of(
         StreamsConfig.APPLICATION_ID_CONFIG, "app",
         StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, "127.0.0.1:9092",
         StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.StringSerde.class,
         StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.StringSerde.class));
 
-    private final SplittableRandom random;
-    private final StreamsBuilder builder = new StreamsBuilder();
-    private final Map<String, Integer> sources = new TreeMap<>();
-    private final List<KStream<String, String>> streams = new ArrayList<>();
-    private final List<KTable<String, String>> tables = new ArrayList<>();
-    private final List<String> steps = new ArrayList<>();
+    private final Map<String, Integer> sources;
 
-    private RandomTopologies(long seed) {
-        random = new SplittableRandom(seed);
+    private RandomTopologies(Map<String, Integer> sources) {
+        this.sources = sources;
     }
 
     public static void main(String[] args) throws Exception {
         ObjectMapper json = new ObjectMapper();
         long first = Long.parseLong(args[0]);
         for (long seed = first; seed < first + Long.parseLong(args[1]); seed++) {
-            RandomTopologies sample = new RandomTopologies(seed);
+            RandomDsl dsl = new RandomDsl(seed, "");
+            RandomTopologies sample = new RandomTopologies(dsl.sources);
             InternalTopologyBuilder internal;
             try {
-                internal = sample.build();
+                internal = internalsOf(dsl.build());
             } catch (TopologyException conflictingExplicitCounts) {
                 continue;
             }
@@ -94,7 +79,7 @@ public final class RandomTopologies {
             metadata.buildAndRewriteTopology();
             // The classic assignor stores its counts in the topology, so the request is built first.
             StreamsGroupHeartbeatRequestData.Topology request = request(internal);
-            Map<String, Object> line = new TreeMap<>(Map.of("seed", seed, "steps", sample.steps,
+            Map<String, Object> line = new TreeMap<>(Map.of("seed", seed, "steps", dsl.steps,
                 "sources", sample.sources, "topology", TopologyJsonConverter.write(request, (short) 0)));
             line.put("broker", sample.sizeAsBroker(request));
             line.put("classic", sample.sizeAsClassic(metadata));
@@ -102,86 +87,10 @@ public final class RandomTopologies {
         }
     }
 
-    // ---- topologies ----
-
-    private InternalTopologyBuilder build() throws ReflectiveOperationException {
-        for (int left = 2 + random.nextInt(STEPS_MAX - 1); left > 0; left--) step();
-        Properties properties = new Properties();
-        if (random.nextInt(4) == 0) {
-            properties.put(StreamsConfig.TOPOLOGY_OPTIMIZATION_CONFIG, StreamsConfig.OPTIMIZE);
-            steps.add("optimize");
-        }
-        return internalsOf(builder.build(properties));
-    }
-
     static InternalTopologyBuilder internalsOf(Topology topology) throws ReflectiveOperationException {
         Field field = Topology.class.getDeclaredField("internalTopologyBuilder");
         field.setAccessible(true);
         return (InternalTopologyBuilder) field.get(topology);
-    }
-
-    private void step() {
-        switch (random.nextInt(13)) {
-            case 0 -> add(stream().selectKey((k, v) -> v), "selectKey");
-            case 1 -> add(stream().repartition(), "repartition");
-            case 2 -> {
-                int width = width();
-                add(stream().repartition(Repartitioned.numberOfPartitions(width)), "repartition(" + width + ")");
-            }
-            case 3 -> add(stream().merge(stream()), "merge");
-            case 4 -> add(stream().merge(stream()).repartition(), "merge.repartition");
-            case 5 -> add(maybeRekeyed().join(maybeRekeyed(), String::concat,
-                JoinWindows.ofTimeDifferenceWithNoGrace(Duration.ofSeconds(1))), "windowedJoin");
-            case 6 -> add(maybeRekeyed().join(table(), (String l, String r) -> l), "streamTableJoin");
-            case 7 -> add(stream().groupBy((k, v) -> v).reduce(String::concat), "groupBy.reduce");
-            case 8 -> add(table().groupBy((k, v) -> KeyValue.pair(v, k)).reduce((a, b) -> a, (a, b) -> a), "regroup");
-            case 9 -> add(table().join(table(), String::concat), "tableJoin");
-            case 10 -> add(table().toStream(), "toStream");
-            default -> add(table().leftJoin(table(), (String v) -> v, (l, r) -> l), "foreignKeyJoin");
-        }
-    }
-
-    private KStream<String, String> maybeRekeyed() {
-        KStream<String, String> stream = stream();
-        if (random.nextInt(4) == 0) return stream;
-        steps.add("rekeyed");
-        return stream.selectKey((k, v) -> v);
-    }
-
-    private KStream<String, String> stream() {
-        if (streams.isEmpty() || random.nextInt(4) == 0) streams.add(builder.stream(newSource("s" + streams.size())));
-        return operand(streams, "s");
-    }
-
-    private KTable<String, String> table() {
-        if (tables.isEmpty() || random.nextInt(4) == 0) tables.add(builder.table(newSource("t" + tables.size())));
-        return operand(tables, "t");
-    }
-
-    /** Prefers the latest result, which makes long chains likely. */
-    private <T> T operand(List<T> candidates, String prefix) {
-        int index = random.nextBoolean() ? candidates.size() - 1 : random.nextInt(candidates.size());
-        steps.add(prefix + index);
-        return candidates.get(index);
-    }
-
-    private void add(KStream<String, String> stream, String operation) {
-        steps.add(operation + " -> s" + streams.size() + ";");
-        streams.add(stream);
-    }
-
-    private void add(KTable<String, String> table, String operation) {
-        steps.add(operation + " -> t" + tables.size() + ";");
-        tables.add(table);
-    }
-
-    private String newSource(String name) {
-        sources.put(name, width());
-        return name;
-    }
-
-    private int width() {
-        return WIDTHS[random.nextInt(WIDTHS.length)];
     }
 
     // ---- sizes ----

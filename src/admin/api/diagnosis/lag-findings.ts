@@ -1,6 +1,7 @@
 /** Words the verdicts on a group's tasks as findings. They are the same under both protocols. */
 
 import { SILENCED_CAUSES } from '../../../../machines/config/streams-group-configs.ts';
+import { UNEQUAL_INPUTS_REMEDIES } from '../../../gateway/migration/status-report.ts';
 import type { Cause, LagSample, PartitionLag, TaskLag } from '../../../lag/types.ts';
 import { isRestorationStuck } from '../../../lag/verdict.ts';
 import { formatCount, formatNumber } from '../../../lib/format.ts';
@@ -14,6 +15,7 @@ import type { ExplainedTask } from './task-verdicts.ts';
 const UNKNOWN_LASTS_MS = 60_000;
 const HANG_ADVICE =
   "Take a thread dump, and look in the application's log for the cause, such as a write that is blocked or a record that keeps failing. An output or changelog partition without a leader blocks writes, so check the brokers too. A paused application, or a commit.interval.ms of over a minute, looks the same.";
+const NARROW_INPUT_ADVICE = `${UNEQUAL_INPUTS_REMEDIES} Restarting the application does not help. If it already has that setting, take a thread dump, and read its log.`;
 const LOOP_ADVICE =
   'If a deployment replaces instances faster than they restore their state, pause it, and drain each instance before it stops. Otherwise the application is in a restart loop. Look in its log for the error that ends each start.';
 
@@ -35,9 +37,10 @@ const stalled: Wording = (first, nowMs, all) => ({
 });
 
 function stallAdvice(first: ExplainedTask, all: readonly ExplainedTask[]): string | undefined {
-  const { severity, cause, partitions } = first;
+  const { severity, cause, partitions, narrowInput } = first;
   if (severity === 'info') return undefined;
   if (cause === 'restartLoop') return `${LOOP_ADVICE} ${failingRecordAdvice(all)}`;
+  if (awaitsMissingPartition(first)) return NARROW_INPUT_ADVICE;
   const hasIdleInput = partitions.some(
     ({ waiting }) => waiting === 'none' || waiting === 'skipped',
   );
@@ -45,6 +48,9 @@ function stallAdvice(first: ExplainedTask, all: readonly ExplainedTask[]): strin
     HANG_ADVICE +
     (hasIdleInput
       ? ' So does a task that waits max.task.idle.ms for its other input, which has no records.'
+      : '') +
+    (narrowInput?.hasLibrary
+      ? ` If the Java library is older than 0.10.0, upgrade it, because the task then waits for a partition that ${narrowInput.topic} lacks.`
       : '') +
     ` ${KILL_ADVICE}` +
     (cause === 'possibleRestoration' ? silencing(cause) : '')
@@ -138,9 +144,15 @@ const neverCommitted: Wording = (first) => ({
   othersAre: 'in the same state',
   advice:
     first.severity === 'warning'
-      ? `${first.cause === 'restartLoop' ? LOOP_ADVICE : "Take a thread dump, and read the application's log."}${silencing('noFirstCommit')}`
+      ? `${firstCommitAdvice(first)}${silencing('noFirstCommit')}`
       : 'With auto.offset.reset=latest, the application skips these records and commits after the next one arrives. Otherwise check that it is processing.',
 });
+
+function firstCommitAdvice(task: ExplainedTask): string {
+  if (isInLoop(task)) return LOOP_ADVICE;
+  if (awaitsMissingPartition(task)) return NARROW_INPUT_ADVICE;
+  return "Take a thread dump, and read the application's log.";
+}
 
 /** @param emptyText Says that the group has no members. Undefined if it has some. */
 export function lagFindings(
@@ -156,6 +168,7 @@ export function lagFindings(
   const noted = emptyText === undefined ? sorted.filter(({ severity }) => severity === 'info') : [];
   const isStall = ({ progress, cause }: ExplainedTask): boolean =>
     progress === 'stalled' && cause !== 'openTransaction' && cause !== 'noMembers';
+  const stalls = warned.filter(isStall);
   const isNew = ({ progress }: ExplainedTask): boolean => progress === 'neverCommitted';
   const having = (cause: Cause) =>
     sorted.filter((task) => task.severity === 'warning' && task.cause === cause);
@@ -165,7 +178,12 @@ export function lagFindings(
     describe(having('openTransaction'), blocked, context),
     describe(having('blockedRestoration'), stuckRestoration, context),
     describe(having('stalledRestoration'), stuckRestoration, context),
-    describe(warned.filter(isStall), stalled, context),
+    describe(stalls.filter(awaitsMissingPartition), stalled, context),
+    describe(
+      stalls.filter((task) => !awaitsMissingPartition(task)),
+      stalled,
+      context,
+    ),
     describe(noted.filter(isStall), stalled, context),
     describe(
       warned.filter(({ progress }) => progress === 'fallingBehind'),
@@ -319,10 +337,14 @@ function describe(
   };
 }
 
-function circumstanceOf(
-  { cause, severity, move, restoringRecords: left }: ExplainedTask,
-  nowMs: number,
-): string | undefined {
+function circumstanceOf(task: ExplainedTask, nowMs: number): string | undefined {
+  const { cause, severity, move, restoringRecords: left, narrowInput, partitions } = task;
+  if (awaitsMissingPartition(task)) {
+    const wait = `${narrowInput?.topic} has no partition ${partitions[0]?.partition}, for which Kafka's client waits forever by default`;
+    return cause === 'noFirstCommit'
+      ? `either ${wait}, or it starts at the end of its input`
+      : wait;
+  }
   switch (cause) {
     case 'restartLoop':
       return `it has been assigned ${move.count} times in ${duration(nowMs - (move.firstAtMs ?? nowMs))}`;
@@ -341,6 +363,13 @@ function circumstanceOf(
     default:
       return undefined;
   }
+}
+
+/** Whether a task has a warning that its inputs explain, and no other cause does. */
+function awaitsMissingPartition({ severity, cause, narrowInput }: ExplainedTask): boolean {
+  const isUnexplained =
+    cause === null || cause === 'possibleRestoration' || cause === 'noFirstCommit';
+  return severity === 'warning' && isUnexplained && narrowInput?.hasLibrary === false;
 }
 
 /** A restart loop can stall other tasks, so a finding describes a task of the loop first. */

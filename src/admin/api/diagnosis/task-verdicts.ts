@@ -1,11 +1,13 @@
 /** Gathers the circumstances of a group's tasks under either protocol, and has the tasks judged. */
 
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import type { Member } from '../../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import { forEachTask, taskKey } from '../../../../machines/model/task-list.ts';
 import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import { heldTasks } from '../../../history/group-history.ts';
 import type { LagReader } from '../../../lag/ports.ts';
+import { inputNames } from '../../../lag/stale-inputs.ts';
 import type { JudgedTask, Progress, TaskLag } from '../../../lag/types.ts';
 import { type Circumstances, judgeTask } from '../../../lag/verdict.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
@@ -29,11 +31,18 @@ const NOTABLE: readonly Progress[] = [...LATE, 'unknown'];
 /** A report follows the task offset interval by up to a heartbeat interval, and is noticed by a scan. */
 const REPORT_MARGIN_MS = 30_000;
 
+/**
+ * An input of a task's subtopology that has no partition with the task's number. Under the streams
+ * protocol, Kafka's client waits for that partition, which the Java library prevents from 0.10.0 on.
+ */
+type NarrowInput = { readonly topic: string; readonly hasLibrary: boolean };
+
 /** What is known about an active task that has an owner. */
 type Holding = {
   readonly memberId: string;
   /** Whether the owner might be restoring state without reporting it. */
   readonly mayRestore: (task: TaskLag) => boolean;
+  readonly narrowInputOf?: (task: TaskLag) => NarrowInput | undefined;
   readonly startedAtMs?: number | undefined;
   readonly pollPeriodMaxMs?: number;
 };
@@ -50,6 +59,7 @@ export type ExplainedTask = JudgedTask & {
   readonly ownerId: string | undefined;
   readonly move: Pick<Move, 'startedAtMs'> & Partial<Move>;
   readonly restoringRecords: number | undefined;
+  readonly narrowInput?: NarrowInput | undefined;
 };
 
 export type Judgement = {
@@ -114,6 +124,7 @@ function* streamsOwnership(
     const holding = {
       memberId,
       mayRestore: (task: TaskLag) => isSilent && isStateful(task),
+      narrowInputOf: (task: TaskLag) => findNarrowInput(view, member, task),
       pollPeriodMaxMs: pollPeriodMaxMs(member),
     };
     forEachTask(heldTasks(member, 'active'), (subtopologyId, partition) => {
@@ -123,6 +134,21 @@ function* streamsOwnership(
   }
   const moveOf = ({ task }: TaskLag) => moves?.get(task);
   return { isClassic: false, hasMembers: group.members.size > 0, holdings, restoring, moveOf };
+}
+
+function findNarrowInput(
+  { transient: { configured, members } }: GroupView,
+  { memberId, classic, topologyEpoch }: Member,
+  { subtopologyId, progress, partitions }: TaskLag,
+): NarrowInput | undefined {
+  if (progress !== 'stalled' && progress !== 'neverCommitted') return undefined;
+  // The sample also lacks the inputs that a stale member does not read.
+  if (classic !== undefined || topologyEpoch !== configured?.topologyEpoch) return undefined;
+  const subtopology = configured.subtopologies.find((each) => each.subtopologyId === subtopologyId);
+  const inputs = subtopology === undefined ? [] : inputNames(subtopology);
+  const topic = inputs.find((name) => partitions.every((each) => each.topic !== name));
+  if (topic === undefined) return undefined;
+  return { topic, hasLibrary: members.get(memberId)?.libraryRoute !== undefined };
 }
 
 export function* classicOwnership(group: ObservedGroup | undefined): Work<Ownership> {
@@ -187,6 +213,7 @@ export function* judgeTasks(
     const ownership = nowMs - startedAtMs < MOVE_GRACE_MS ? 'new' : 'settled';
     // A classic member that has crashed keeps its tasks until its session expires.
     const hasLiveOwner = holding !== undefined && !isClassic;
+    const narrowInput = holding?.narrowInputOf?.(task);
     const facts: Circumstances = {
       hasMembers,
       owner: holding !== undefined ? ownership : isClassic ? 'none' : 'awaited',
@@ -195,6 +222,7 @@ export function* judgeTasks(
       hasOwnerCommitted: hasMembers
         ? (committedAtMs.get(holding?.memberId) ?? 0) >= task.progressSinceMs
         : hasCommits,
+      mayAwaitMissingPartition: narrowInput?.hasLibrary === false,
       silenced,
     };
     const verdict = judgeTask(task, facts, nowMs);
@@ -207,6 +235,7 @@ export function* judgeTasks(
       ownerId: holding?.memberId,
       move: { ...move, startedAtMs },
       restoringRecords: restoring.get(task.task)?.records,
+      narrowInput,
     };
   });
 }

@@ -72,7 +72,7 @@ export function* lagView(
   const bySubtopology = new Map<string, Subtotal>();
   const progress: ProgressCounts = {};
   let [total, uncommittedPartitions] = [NO_LAG, 0];
-  for (const { ownerId, move, restoringRecords, ...task } of judged) {
+  for (const { ownerId, move, restoringRecords, narrowInput, ...task } of judged) {
     yield;
     const owner = holders.get(task.task)?.owner;
     if (owner) addTo(byMember, owner, task);

@@ -6,12 +6,15 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
+import org.apache.kafka.clients.consumer.NoOffsetForPartitionException;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.internals.AsyncKafkaConsumer;
 import org.apache.kafka.clients.consumer.internals.CoordinatorRequestManager;
@@ -106,6 +109,9 @@ public final class DirectConsumer extends ConsumerWrapper {
         timeout.compareTo(POLL_MIN_OUTSIDE_GROUP) < 0 && !member.state().isInGroup();
     try {
       return super.poll(isTooShort ? POLL_MIN_OUTSIDE_GROUP : timeout);
+    } catch (NoOffsetForPartitionException e) {
+      MissingPartitions.rethrowForExisting(delegate, e);
+      return ConsumerRecords.empty();
     } catch (TopicAuthorizationException e) {
       // Only an error from the consumer's metadata names topics. Headgate checks the same right,
       // and either rejects the join or lets a topology update wait for it.
@@ -124,6 +130,16 @@ public final class DirectConsumer extends ConsumerWrapper {
           () -> KafkaInternals.currentOffsets(streamThread));
     }
     member.activity.record();
+  }
+
+  @Override
+  public OptionalLong currentLag(TopicPartition partition) {
+    return MissingPartitions.currentLag(delegate, partition);
+  }
+
+  @Override
+  public Map<TopicPartition, OffsetAndMetadata> committed(Set<TopicPartition> partitions) {
+    return MissingPartitions.committed(delegate, partitions);
   }
 
   /** An exactly-once thread commits through its producer, and calls this method each time. */
