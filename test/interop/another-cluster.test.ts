@@ -1,15 +1,17 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+/** Covers the rare cases of a failover with simulated mirroring. See also mirror-maker.test.ts. */
+
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import { HeadgateProcess, mainFile } from '../support/headgate-process.ts';
+import { HeadgateProcess } from '../support/headgate-process.ts';
 import { LoadClient } from '../support/kafka/load-client.ts';
-import { freePorts, run, startKafka } from '../support/oracle.ts';
+import { freePorts, startKafka } from '../support/oracle.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
-import { commandsOf } from './deployment/pods/set-up.ts';
+import { followRecovery } from './another-cluster-steps.ts';
 
 const INPUT = 'orders-in';
 const COPY = 'orders-copy';
@@ -47,26 +49,13 @@ describe('docs/recovery.md: another cluster', function () {
   const offsetsOf = (site: Site, group: string) =>
     call(site, 'offsets', { group, kind: 'consumer' }) as Promise<Record<string, number>>;
 
-  /** Runs the page's block that contains the text. Its `sleep` lasts as long as `meanwhile`. */
-  async function follow(text: string, group = 'orders', meanwhile = async () => {}) {
-    const cwd = mkdtempSync(join(folder, 'shell-'));
-    const script = [
-      'headgate() { "$NODE" "$MAIN" "$@"; }',
-      'sleep() { echo sleeping; until [ -e awake ]; do command sleep 0.1; done; }',
-      commandsOf('recovery', text)
-        .replaceAll('primary:9092', primary.headgate)
-        .replaceAll('spare:9092', spare.headgate)
-        .replaceAll(' orders ', ` ${group} `),
-    ].join('\n');
-    let work: Promise<void> | undefined;
-    const onLine = (line: string) => {
-      if (line === 'sleeping')
-        work = meanwhile().finally(() => writeFileSync(join(cwd, 'awake'), ''));
+  function follow(text: string, group = 'orders', meanwhile?: () => Promise<void>) {
+    const names = {
+      'primary:9092': primary.headgate,
+      'spare:9092': spare.headgate,
+      ' orders ': ` ${group} `,
     };
-    const env = { NODE: process.execPath, MAIN: mainFile };
-    const result = await run('sh', ['-c', script], { timeoutMs: TIMEOUT_MS, cwd, env, onLine });
-    await work;
-    return result;
+    return followRecovery(folder, text, names, meanwhile);
   }
 
   /** Writes a record to both clusters with one timestamp: up to two hours ago, or hours earlier. */
@@ -162,7 +151,7 @@ describe('docs/recovery.md: another cluster', function () {
 
   it('copies the earlier input offsets into a group of the kind that MirrorMaker lists', async () => {
     expect(await offsetsOf(primary, COPY)).to.deep.equal(copied);
-    expect(await call(primary, 'groups', { consumers: true })).to.have.all.keys(COPY);
+    expect(await call(primary, 'groups', { consumers: true })).to.have.all.keys(COPY, 'orders');
   });
 
   it('fails and keeps the copy if the export has no offsets', async () => {
