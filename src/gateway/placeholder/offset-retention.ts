@@ -28,7 +28,7 @@ import { OPERATION_CODES } from '../../security/authorize.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
-import { apis } from '../../wire/apis.ts';
+import { apis, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import { rejection } from './failure.ts';
@@ -55,12 +55,21 @@ export type LeavingPlaceholder = {
 export type RetentionFailure =
   { readonly deniedTopics: readonly string[] } | { readonly reason: string };
 
+type CommittedPartition = {
+  readonly partitionIndex: number;
+  readonly committedOffset: bigint;
+  readonly committedMetadata: string | null;
+};
+
 /** The last OffsetCommit version with a retention time. */
 export const RETENTION_COMMIT_VERSION = 4;
 const RETENTION_MINUTES = 365 * 24 * 60;
 const RETENTION_MS = BigInt(RETENTION_MINUTES * 60_000);
 /** It outlasts the transaction timeout of Kafka Streams, and delays a reset on the brokers. */
 const POSTPONEMENT_MS = 30_000;
+/** A quarter of the brokers' default `message.max.bytes`. */
+const BATCH_BYTES = 256 * 1024;
+const RECORD_OVERHEAD_BYTES = 64;
 const BROKER_RESOURCE = 4;
 const RETENTION_CONFIG = 'offsets.retention.minutes';
 /** The offset of a deleted topic needs no retention, and a denial is reported separately. */
@@ -220,25 +229,16 @@ async function commitStableOffsets(
     { cap: SINGLE_GROUP_FETCH_MAX },
   );
   if (fetched.errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', fetched.errorCode);
-  const stable = fetched.topics.flatMap(({ name, partitions: all }) => {
-    const partitions = all
-      .filter((each) => each.errorCode === ERROR_CODES.NONE && each.committedOffset >= 0n)
-      .map(({ partitionIndex, committedOffset, metadata }) => ({
-        partitionIndex,
-        committedOffset,
-        committedMetadata: metadata,
-      }));
-    return partitions.length > 0 ? [{ name, partitions }] : [];
-  });
   const member = { groupId, memberId, generationIdOrMemberEpoch: generationId };
-  const { topics: committed } =
-    stable.length === 0
-      ? { topics: [] }
-      : await broker.request(
-          'OffsetCommit',
-          { ...member, retentionTimeMs: RETENTION_MS, topics: stable },
-          { cap: RETENTION_COMMIT_VERSION },
-        );
+  const committed: ResponseOf<'OffsetCommit'>['topics'][number][] = [];
+  for (const topics of stableBatches(groupId, fetched.topics)) {
+    const response = await broker.request(
+      'OffsetCommit',
+      { ...member, retentionTimeMs: RETENTION_MS, topics },
+      { cap: RETENTION_COMMIT_VERSION },
+    );
+    committed.push(...response.topics);
+  }
   const denied = new Set<string>();
   for (const [api, topics] of Object.entries({
     OffsetCommit: committed,
@@ -252,6 +252,27 @@ async function commitStableOffsets(
     }
   }
   return [...denied];
+}
+
+/** Yields the topics of each commit. A broker rejects one whose records exceed `message.max.bytes`. */
+function* stableBatches(groupId: string, topics: ResponseOf<'OffsetFetch'>['topics']) {
+  let batch = new Map<string, CommittedPartition[]>();
+  let bytes = 0;
+  const toTopics = () => [...batch].map(([name, partitions]) => ({ name, partitions }));
+  for (const { name, partitions } of topics) {
+    for (const { partitionIndex, committedOffset, metadata, errorCode } of partitions) {
+      if (errorCode !== ERROR_CODES.NONE || committedOffset < 0n) continue;
+      if (bytes >= BATCH_BYTES) {
+        yield toTopics();
+        [batch, bytes] = [new Map(), 0];
+      }
+      bytes += RECORD_OVERHEAD_BYTES + Buffer.byteLength(groupId + name + (metadata ?? ''));
+      batch
+        .getOrInsert(name, [])
+        .push({ partitionIndex, committedOffset, committedMetadata: metadata });
+    }
+  }
+  if (batch.size > 0) yield toTopics();
 }
 
 function isPermanent(error: unknown): boolean {

@@ -133,6 +133,7 @@ describe('HeartbeatGuard', () => {
         isFenced: () => false,
         ensureJoined: async () => 'joined',
         joinDurationMs: () => 0,
+        finishLeaving: async () => undefined,
         foreign: { admit: async () => undefined },
       },
       settings: { group: () => ({}) },
