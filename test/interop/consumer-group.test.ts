@@ -159,7 +159,7 @@ for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
       ]);
     });
 
-    it('keeps out consumers that join between any two requests of the placeholder', async () => {
+    it('keeps out consumers that join during and between the requests of the placeholder', async () => {
       await commit('between');
       const strays = await StrayConsumers.connect(address, 'between', ['wide']);
       let isMember = false;
@@ -167,7 +167,10 @@ for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
         isMember ||= name === 'JoinGroup';
         if (isMember) await strays.join();
       });
+      // The first JoinGroup waits for the broker's initial rebalance delay of 3 s.
+      const duringDelay = sleep(1_500).then(() => strays.join());
       for (const count of [2, 2, 3]) await expectJoin(connection, options('between', count));
+      await duringDelay;
       strays.close();
       expect([...strays.admitted]).to.deep.equal([]);
     });
