@@ -52,6 +52,7 @@ export const EXCEPTIONS = {
 
   removedMemberRuns: ofPromise(2, 'a removed member that is still running'),
   otherClient: ofPromise(2, "a client other than Java's"),
+  fencingGap: ofPromise(2, 'meets a gap in the fencing'),
   secondCoordinator: ofPromise(2, 'a new thread joins a second coordinator'),
   hiddenTopicIds: ofPromise(2, 'behind a proxy that omits topic ids'),
   classicStandbyReleasedEarly: {
