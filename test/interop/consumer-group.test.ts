@@ -187,6 +187,26 @@ for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
       expect([...strays.admitted]).to.deep.equal([]);
     });
 
+    it('admits a group whose topics exceed a record, and keeps its offsets', async () => {
+      await commit('control');
+      await commit('many', 12_000n);
+      await commit('control', 12_000n);
+      const names = Array.from({ length: 10_000 }, (_, index) => `${index}`.padStart(60, 't'));
+      const topics = { names, partitionCounts: new Map(names.map((name) => [name, 1])) };
+      for (let round = 0; round < 2; round++) {
+        const result = await joinAsPlaceholder(requester(), { ...options('many', 1), topics });
+        expect(result.kind, JSON.stringify(result).slice(0, 200)).to.equal('joined');
+      }
+      const strays = await StrayConsumers.connect(address, 'many', ['wide']);
+      await strays.join();
+      strays.close();
+      expect([...strays.admitted]).to.deep.equal([]);
+      const hasExpired = async () => (await committedTopics('control')).length === 0;
+      await waitFor('the expiry in an empty group', hasExpired, WAIT);
+      await sleep(1_000);
+      expect(await committedTopics('many')).to.deep.equal(Object.keys(TOPICS).sort());
+    });
+
     it('converts the placeholder of release 0.9.2 within 5 s, and keeps the offsets', async () => {
       await commit('old');
       const member = { groupId: 'old', groupInstanceId: 'headgate-shard-0' };
