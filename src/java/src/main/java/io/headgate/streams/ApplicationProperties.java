@@ -5,7 +5,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
-import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.KeyValue;
 import org.apache.kafka.streams.StreamsConfig;
 import org.slf4j.Logger;
@@ -54,8 +53,10 @@ final class ApplicationProperties {
    */
   static Optional<String> describeShortSession(String groupId, Map<String, ?> config) {
     String name = ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG;
-    if (!(ConfigDef.parseType(name, config.get(name), ConfigDef.Type.INT) instanceof Integer ms)
-        || ms >= GROUP_SESSION_TIMEOUT_MS) {
+    // The value can be a reference that only the consumer's own config providers resolve.
+    String value = String.valueOf(config.get(name)).strip();
+    int ms = value.matches("\\d{1,9}") ? Integer.parseInt(value) : GROUP_SESSION_TIMEOUT_MS;
+    if (ms >= GROUP_SESSION_TIMEOUT_MS) {
       return Optional.empty();
     }
     return Optional.of(

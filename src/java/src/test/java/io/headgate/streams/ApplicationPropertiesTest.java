@@ -64,6 +64,7 @@ final class ApplicationPropertiesTest {
   void isSilentForAnyOtherSessionTimeout() {
     assertEquals(Optional.empty(), warningOf(Map.of()));
     assertEquals(Optional.empty(), warningOf(Map.of("session.timeout.ms", 45_000)));
+    assertEquals(Optional.empty(), warningOf(Map.of("consumer.session.timeout.ms", "${env:MS}")));
   }
 
   private static Optional<String> warningOf(Map<String, ?> properties) {
