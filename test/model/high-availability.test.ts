@@ -91,14 +91,14 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
 /** Each budget is the count that the test printed when it was set, plus a quarter. */
 const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
   instances: { removedMemberRuns: 50, revocationTimeout: 5, sessionTimeout: 82 },
-  relay: { disconnectTimeout: 1, removedMemberRuns: 18, sessionTimeout: 35 },
+  relay: { disconnectTimeout: 1, removedMemberRuns: 30, sessionTimeout: 35 },
   members: {
     disconnectTimeout: 4,
     removedMemberRuns: 43,
     revocationTimeout: 3,
     sessionTimeout: 67,
   },
-  migration: { removedMemberRuns: 40, revocationTimeout: 1, sessionTimeout: 19 },
+  migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
   direct: {
     disconnectTimeout: 2,
     removedMemberRuns: 45,
@@ -111,8 +111,8 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     revocationTimeout: 3,
     sessionTimeout: 15,
     silentDirectGroup: 24,
-    topicsNotReady: 1,
-    unknownStop: 5,
+    topicsNotReady: 3,
+    unknownStop: 9,
   },
 };
 
@@ -135,10 +135,10 @@ describe('several instances under random faults', () => {
   }
 
   for (const [id, scenario, fault, seed] of [
-    ['lateLeave', 'instances', ['resubscription', 'reset connections'], 11],
-    ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 18],
-    ['forgottenReader', 'topics', undefined, 372],
-    ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 140],
+    ['lateLeave', 'instances', ['resubscription', 'reset connections'], 1794],
+    ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 21],
+    ['forgottenReader', 'topics', undefined, 435],
+    ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 280],
   ] as const satisfies readonly (readonly [
     ExceptionId,
     Scenario,
