@@ -344,7 +344,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     protection: 'the forwarding of heartbeats during a slow takeover',
-    firstSeed: 340_874_591,
+    firstSeed: 100_626,
     hasControlRun: true,
     violation: 'two task owners',
     scenario: 'migration',
