@@ -64,7 +64,7 @@ describe('a stopped group', () => {
   });
 
   describe('after groups delete-internal-topics', () => {
-    it('starts at once, and its offset was committed again without a change', async () => {
+    it('starts at once, and its offset was committed again for a year', async () => {
       const committed = { partitionIndex: 0, committedOffset: 5n, committedLeaderEpoch: 3 };
       const topics = [{ name: 'in', partitions: [{ ...committed, metadata: 'time' }] }];
       broker().on('OffsetFetch', ({ groups }) =>
@@ -74,8 +74,11 @@ describe('a stopped group', () => {
       expect(io.errors).to.equal(
         "Deleted the topics. Delete each instance's local state before it starts again.\n",
       );
-      expect(broker().requests('OffsetCommit').at(-1)?.topics[0]?.partitions).to.deep.equal([
-        { ...committed, committedMetadata: 'time' },
+      const commit = broker().requests('OffsetCommit').at(-1);
+      expect(commit?.retentionTimeMs).to.equal(365n * 24n * 3_600_000n);
+      // The last version with a retention time has no leader epoch.
+      expect(commit?.topics[0]?.partitions).to.deep.equal([
+        { ...committed, committedLeaderEpoch: -1, committedMetadata: 'time' },
       ]);
       expect(await runCountingGroup(server.address)).to.equal('ran');
     });

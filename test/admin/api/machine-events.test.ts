@@ -368,7 +368,7 @@ describe('the events of the state machines', () => {
       const { groupEpoch = 0 } = group.live ?? {};
       const settings = { ...context.settings, loadWindowMs: 30_000, numWarmupReplicas: 1 };
       const request = { groupId: 'g', incarnation, groupEpoch, swap };
-      return decideSwap(entry, request, { ...context, settings });
+      return decideSwap(entry, request, { ...context, settingsWith: () => settings });
     });
     expect(await group.harness.settle(swapping)).to.equal(true);
     await group.run(3);
