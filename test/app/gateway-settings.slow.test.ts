@@ -84,15 +84,15 @@ describe('Settings in gateway mode', () => {
 
   it('keeps its store id across restarts, and has another with a new store', () =>
     inTemporaryFolder(async (folder) => {
-      const storeId = (settings: Record<string, string>) =>
-        withGatewayApp(cluster, settings, async (client) => {
-          expect((await client.call('StreamsGroupHeartbeat', 1, JOIN)).errorCode).to.equal(0);
-          return String(cluster.group('g').members[0]?.request.protocols[0]?.metadata);
-        });
+      const join = (settings: Record<string, string>) =>
+        withGatewayApp(cluster, settings, (client) =>
+          client.call('StreamsGroupHeartbeat', 1, JOIN),
+        );
       const onDisk = { store: 'level', 'data.dir': folder };
-      const first = await storeId(onDisk);
-      expect(await storeId(onDisk)).to.equal(first);
-      expect(await storeId({})).not.to.equal(first);
+      expect((await join(onDisk)).errorCode).to.equal(ERROR_CODES.NONE);
+      // Only the store id tells a gateway whether the placeholder is its own.
+      expect((await join(onDisk)).errorCode).to.equal(ERROR_CODES.NONE);
+      expect((await join({})).errorMessage).to.contain('Another Headgate deployment holds');
     }));
 
   it('does not finalize streams.version if the streams protocol is disabled', () =>

@@ -128,15 +128,16 @@ describe('Gateway data path', () => {
   });
 
   it('holds a Fetch response back until an earlier local response is ready', async () => {
-    const release = new Promise<() => void>((resolve) => {
-      broker.intercept = (request, next) =>
-        request.apiKey === apis.JoinGroup.key
-          ? new Promise<void>(resolve).then(() => next(request))
-          : next(request);
-    });
+    const joining = Promise.withResolvers<void>();
+    const { promise: released, resolve: completeJoin } = Promise.withResolvers<void>();
+    broker.intercept = (request, next) => {
+      if (request.apiKey !== apis.JoinGroup.key) return next(request);
+      joining.resolve();
+      return released.then(() => next(request));
+    };
     client.write(client.request('StreamsGroupHeartbeat', 1, fixture.join));
     client.write(fetchRequest(client, 'a', 2 * MIB));
-    const completeJoin = await release;
+    await joining.promise;
     await runEventLoop();
     expect(client.socket.bytesRead).to.equal(0);
     completeJoin();

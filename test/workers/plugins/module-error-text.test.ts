@@ -34,7 +34,7 @@ describe('moduleErrorText()', () => {
     [
       'an object with a custom inspect function',
       { [Symbol.for('nodejs.util.inspect.custom')]: () => 'forged', toString: 1 },
-      'The module threw { toString: 1, [Symbol(nodejs.util.inspect.custom)]: [Function: [nodejs.util.inspect.custom]] }, which is not an Error',
+      'The module threw { toString: 1, Symbol(nodejs.util.inspect.custom): [Function: [nodejs.util.inspect.custom]] }, which is not an Error',
     ],
     [
       'a large object',
