@@ -127,7 +127,7 @@ function limitPipelining(handler: RequestListener): RequestListener {
 function enforce(
   { kind, rejection }: TokenCheck,
   reply: FastifyReply,
-  { recorder }: AdminOptions,
+  { recorder, portKind: port = 'admin' }: AdminOptions,
 ): void {
   // The console reads this header, and then hides the controls that cannot work.
   if (kind === 'read-only') reply.raw.setHeader('headgate-access', kind);
@@ -136,7 +136,7 @@ function enforce(
     const { headers, ip } = reply.request;
     const reason = headers.authorization === undefined ? 'protocol' : 'credentials';
     const detail = rejection.message;
-    recorder?.authenticationFailed({ port: 'admin', reason, client: clientHost(ip), detail });
+    recorder?.authenticationFailed({ port, reason, client: clientHost(ip), detail });
     reply.header('www-authenticate', 'Bearer realm="Headgate"');
   }
   throw rejection;

@@ -35,11 +35,12 @@ export function checkToken(
     ? parseTarget(url).path[route.path.indexOf(':groupId')]
     : undefined;
   const presented = /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1];
+  const settings = route.acceptsReadToken ? 'admin.read.token or admin.token' : 'admin.token';
   if (presented === undefined) {
     const wanted = groupId === undefined ? '' : "the group's token or ";
     return unauthorized(
       'none',
-      `The request has no token. Send ${wanted}the value of admin.token as "Authorization: Bearer TOKEN".`,
+      `The request has no token. Send ${wanted}the value of ${settings} as "Authorization: Bearer TOKEN".`,
     );
   }
   const admin = [tokens.current, tokens.previous ?? tokens.current];
@@ -54,7 +55,7 @@ export function checkToken(
   }
   const claimed = claimedGroupId(presented);
   if (claimed === undefined)
-    return unauthorized('none', 'The token is incorrect. Use the value of admin.token.');
+    return unauthorized('none', `The token is incorrect. Use the value of ${settings}.`);
   const derive = (token: Secret) => groupToken(token, claimed);
   if (!matches(admin, derive)) {
     return unauthorized(

@@ -10,6 +10,7 @@ import { routesFor } from '../admin/routes.ts';
 import { type AdminServer, openAdminServer } from '../admin/server.ts';
 import type { InternalTopicMonitor } from '../cluster/internal-topic-monitor.ts';
 import type { Config } from '../config/config.ts';
+import { authenticatesClients } from '../config/listener-security.ts';
 import type { HistoryRecorder } from '../history/recorder.ts';
 import { systemClock } from '../lib/clock.ts';
 import { formatHostPort } from '../lib/host-port.ts';
@@ -88,6 +89,8 @@ export async function startAdmin(
       ...dependencies,
       listen: config.metrics.listen,
       portKind: 'metrics',
+      tokens: authenticatesClients(config.values) ? security.adminTokens : undefined,
+      recorder: security.recorder,
     });
     closers.push(() => server.close());
     log.info({ address: formatHostPort(server.address) }, 'Serving metrics and health checks');

@@ -1,14 +1,34 @@
 import type { Config } from './config.ts';
 import type { SettingName } from './definitions.ts';
+import { isLoopback } from './security-checks.ts';
+
+/** The setting at fault, and what is wrong with it. */
+type Problem = { readonly name: SettingName; readonly reason: string };
+
+/** Checks that a client is as well protected through the gateway as on its own way to the brokers. */
+export function gatewayProblem(config: Config): Problem | undefined {
+  return identityProblem(config) ?? encryptionProblem(config);
+}
+
+/** Passwords and records that the brokers receive over TLS must not cross the network without it. */
+function encryptionProblem({ listen, security, upstream, values }: Config): Problem | undefined {
+  if (upstream?.security.tls === undefined || security.tls !== undefined) return undefined;
+  if (values['gateway.allow.plaintext.clients']) return undefined;
+  const addresses = [listen, ...upstream.gatewayAddresses.values()];
+  if (addresses.every(({ host }) => isLoopback(host))) return undefined;
+  const exposed = isLoopback(listen.host) ? 'gateway.addresses' : 'host';
+  const protocol = security.sasl === undefined ? 'SSL' : 'SASL_SSL';
+  return {
+    name: 'security.protocol',
+    reason: `the brokers use TLS, but clients would connect without it, and ${exposed} is not limited to loopback. Set security.protocol=${protocol}, with ssl.certificate.location and ssl.key.location. If a service mesh encrypts these connections, set gateway.allow.plaintext.clients=true.`,
+  };
+}
 
 /**
  * Checks that the upstream cluster sees each client of the gateway under the client's own identity,
- * so that the right ACLs apply. Returns the setting at fault and a description of the problem, or
- * undefined if there is none.
+ * so that the right ACLs apply.
  */
-export function identityProblem(
-  config: Config,
-): { readonly name: SettingName; readonly reason: string } | undefined {
+function identityProblem(config: Config): Problem | undefined {
   const hasKeys = config.values['gateway.client.keys.dir'] !== undefined;
   const reason = hasKeys ? clientKeysProblem(config) : protocolProblem(config);
   if (reason === undefined) return undefined;

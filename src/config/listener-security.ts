@@ -49,6 +49,11 @@ export function usesSasl(values: SettingValues): boolean {
   return values['security.protocol'].startsWith('SASL');
 }
 
+/** Whether every client must prove its identity. The HTTP ports then require a token too. */
+export function authenticatesClients(values: SettingValues): boolean {
+  return usesSasl(values) || (usesTls(values) && values['ssl.client.auth'] === 'required');
+}
+
 /** Only a cluster can verify these, so they need gateway mode. */
 export const GATEWAY_MECHANISMS: readonly string[] = ['OAUTHBEARER', 'AWS_MSK_IAM', 'GSSAPI'];
 

@@ -20,7 +20,7 @@ import {
   fileEntries,
   flagEntries,
 } from './entries.ts';
-import { identityProblem } from './gateway-security-checks.ts';
+import { gatewayProblem } from './gateway-security-checks.ts';
 import { isIgnoredSetting } from './ignored-settings.ts';
 import { isSecret, type ParsedEntry, parseEntry, parseWithReferences } from './parse-entry.ts';
 import { PropertiesError } from './properties.ts';
@@ -116,7 +116,7 @@ export function resolveConfig(input: ConfigInput): {
       readAtStartup: (path) => startupFiles.get(path) ?? readFileSync(path),
     }),
   });
-  const problem = opensPorts ? identityProblem(config) : undefined;
+  const problem = opensPorts ? gatewayProblem(config) : undefined;
   if (problem !== undefined) {
     const { key = problem.name, location = 'default' } = entries.get(problem.name) ?? {};
     throw new ConfigError([{ key, location, actual: null, reason: problem.reason }]);
@@ -149,10 +149,12 @@ function parseFile(properties: ConfigInput['properties'], issues: ConfigIssue[])
 
 function* securityIssues(
   values: SettingValues,
-  entries: ReadonlyMap<string, Entry>,
+  entries: ReadonlyMap<string, ParsedEntry>,
   ignored: ReadonlyMap<string, Entry>,
 ): Iterable<ConfigIssue> {
   for (const [name, reason] of securityProblems(values, ignored)) {
+    // An invalid value has been reported already, and must not also be reported as missing.
+    if (entries.has(name) && entries.get(name)?.parsed === undefined) continue;
     const entry = entries.get(name) ?? ignored.get(name);
     yield { key: entry?.key ?? name, location: entry?.location ?? 'default', actual: null, reason };
   }

@@ -26,7 +26,7 @@ With no settings, Headgate runs standalone on loopback, without security. Most d
 | Accept clients from other machines | ${named('host')} and ${named('advertised.host')} | [Addresses](gateway.md#addresses) |
 | Keep the state of a single process | ${named('data.dir')}, on a persistent disk | [Operations](../operations.md) |
 | Run several instances | ${named('store')} to \`kafka\`, ${named('ha.peer.secret')} and ${named('ha.peer.port')} | [Deployment](../deployment.md#several-instances) |
-| Secure the client ports | ${named('security.protocol')}, ${named('ssl.certificate.location')} and ${named('ssl.key.location')} | [Security](../security.md) |
+| Secure the client ports | ${named('security.protocol')}, ${named('ssl.certificate.location')}, ${named('ssl.key.location')} and ${named('admin.token')} | [Security](../security.md) |
 | Serve health checks and metrics to other machines | ${named('metrics.host')} and ${named('metrics.port')} | [Monitoring](../monitoring.md#prometheus-and-grafana) |
 | Use the console from other machines | ${named('admin.host')} and ${named('admin.token')} | [Admin port](../security.md#admin-port) |
 | Share the console without the right to change anything | ${named('admin.read.token')} | [Read-only token](../security.md#read-only-token) |

@@ -3,7 +3,7 @@ import { printable } from '../lib/escape.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { Operation, ResourceType } from './authorize.ts';
 
-export const PORT_KINDS = ['client', 'admin', 'peer'] as const;
+export const PORT_KINDS = ['client', 'admin', 'metrics', 'peer'] as const;
 export type PortKind = (typeof PORT_KINDS)[number];
 
 export const FAILURE_REASONS = [

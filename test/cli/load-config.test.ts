@@ -104,7 +104,9 @@ describe('security settings', () => {
   });
 
   it('warns only about addresses other than loopback', async () => {
-    expect((await load('admin.host=0.0.0.0')).errors).to.match(/^admin.host is not limited/);
+    expect((await load(`admin.host=0.0.0.0\nadmin.token=${'t'.repeat(16)}`)).errors).to.match(
+      /^admin.host is not limited/,
+    );
     expect((await load('host=::1\nadmin.host=localhost')).errors).to.equal('');
     expect((await load('admin.host=0.0.0.0\nadmin.port=off')).errors).to.equal('');
   });

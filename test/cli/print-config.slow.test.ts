@@ -24,6 +24,7 @@ import { LevelKeyValues } from '../../src/store/level/level-key-values.ts';
 import { openLevel } from '../../src/store/level/open-level.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
+import { ADMIN_TOKEN } from '../support/security/admin-token.ts';
 import { createAuthority, type TestIdentity } from '../support/security/certificates.ts';
 
 type Settings = Readonly<Record<string, string>>;
@@ -31,7 +32,7 @@ type Settings = Readonly<Record<string, string>>;
 const PLUGIN = 'group.streams.topology.description.plugin.class';
 const METHODS = 'setTopology() {}, getTopology() {}, deleteTopology() {}';
 const HEADING = '"headgate serve" would not start on this machine:\n';
-const LOCAL = { port: '0', 'admin.port': '0', 'assignor.threads': '1' };
+const LOCAL = { port: '0', 'admin.port': '0', 'admin.token': ADMIN_TOKEN, 'assignor.threads': '1' };
 
 describe('headgate config --check', function () {
   this.timeout(120_000);
@@ -128,7 +129,10 @@ describe('headgate config --check', function () {
       /does not match/,
       () => ({ ...tls(), 'ssl.key.location': file(authority.key) }),
     ],
-    'an invalid CA file': [/the CA file/, () => ({ ...tls(), 'ssl.ca.location': file('') })],
+    'an invalid CA file': [
+      /the CA file/,
+      () => ({ ...tls(), 'ssl.client.auth': 'required', 'ssl.ca.location': file('') }),
+    ],
     'a missing admin certificate': [
       /no such file or directory/,
       () => ({ ...certificate('admin.ssl'), 'admin.ssl.certificate.location': missing() }),
@@ -237,6 +241,7 @@ describe('headgate config --check', function () {
       ...sasl(),
       ...certificate('admin.ssl'),
       'security.protocol': 'SASL_SSL',
+      'ssl.client.auth': 'requested',
       'ssl.ca.location': file(authority.cert),
       'acl.file': file('allow User:a All topic literal a,b'),
       'assignors.modules': `a=${file('export default () => new Map()')}`,

@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { fetchWithToken } from '../support/security/admin-token.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -99,7 +100,7 @@ export class Build {
         () => log.find((r) => r.admin)?.admin,
         SERVER_WAIT,
       );
-      const request = (path: string) => fetch(`http://${admin}${path}`);
+      const request = (path: string) => fetchWithToken(`http://${admin}${path}`);
       const get = async <R>(path: string) => (await (await request(path)).json()) as R;
       client = await WireClient.connect(Number(port));
       return await work({ client, port: Number(port), admin, log, request, get });

@@ -5,6 +5,7 @@ import { expect } from 'chai';
 import type { TaskHistoryResponse } from '../../src/admin/api/types.ts';
 import { decodeRecordBatches } from '../../src/wire/record-batch.ts';
 import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
+import { ADMIN_TOKEN } from '../support/security/admin-token.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import type { Build, Server, Settings } from './build.ts';
@@ -165,6 +166,7 @@ function serveKafkaStore<T>(
 function serveWithUsers<T>(build: Build, work: (server: Server) => Promise<T>): Promise<T> {
   const security = {
     'security.protocol': 'SASL_PLAINTEXT',
+    'admin.token': ADMIN_TOKEN,
     'sasl.users.file': USERS_FILE,
     'acl.file': fixture('ee3d0091', 'acls.txt'),
   };

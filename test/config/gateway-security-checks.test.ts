@@ -13,7 +13,7 @@ describe("the combination of a gateway's client and upstream protocols", () => {
     expect(resolving({ ...SASL_GATEWAY_SETTINGS, 'security.protocol': 'PLAINTEXT' })).to.throw(
       'Set security.protocol to SASL_SSL',
     );
-    expect(resolving({ 'security.protocol': 'SASL_PLAINTEXT' })).to.throw(
+    expect(resolving({ 'security.protocol': 'SASL_PLAINTEXT', 'admin.port': 'off' })).to.throw(
       'cannot verify their credentials',
     );
   });
@@ -38,6 +38,43 @@ describe("the combination of a gateway's client and upstream protocols", () => {
   });
 });
 
+describe('clients without TLS in front of brokers with TLS', () => {
+  const upstreams = {
+    SSL: { 'upstream.security.protocol': 'SSL' },
+    SASL_SSL: { ...SASL_GATEWAY_SETTINGS, 'upstream.security.protocol': 'SASL_SSL' },
+  };
+  const exposures = [
+    { host: '0.0.0.0', 'advertised.host': 'localhost' },
+    { host: '::', 'advertised.host': 'headgate' },
+    { host: '192.0.2.1' },
+    { 'gateway.addresses': '1=127.0.0.1:9101,2=192.0.2.1:9102' },
+  ];
+
+  for (const [protocol, upstream] of Object.entries(upstreams)) {
+    it(`are refused beyond loopback with ${protocol}, unless they are allowed`, () => {
+      const tls = {
+        'security.protocol': protocol,
+        'ssl.certificate.location': 'tls.crt',
+        'ssl.key.location': 'tls.key',
+      };
+      for (const exposure of exposures) {
+        const flags = { ...upstream, ...exposure };
+        expect(resolving(flags)).to.throw(
+          `${Object.keys(exposure)[0]} is not limited to loopback. Set security.protocol=${protocol},`,
+        );
+        expect(resolving({ ...flags, ...tls })).not.to.throw();
+        expect(resolving({ ...flags, 'gateway.allow.plaintext.clients': 'true' })).not.to.throw();
+      }
+      expect(resolving({ ...upstream, host: '::1' })).not.to.throw();
+    });
+  }
+
+  it('does not concern brokers without TLS', () => {
+    for (const exposure of exposures)
+      expect(resolving({ ...SASL_GATEWAY_SETTINGS, ...exposure })).not.to.throw();
+  });
+});
+
 describe('gateway.client.keys.dir', () => {
   const WITH_KEYS = {
     'gateway.client.keys.dir': 'keys',
@@ -46,6 +83,7 @@ describe('gateway.client.keys.dir', () => {
     'ssl.key.location': 'tls.key',
     'ssl.client.auth': 'required',
     'ssl.ca.location': 'ca.crt',
+    'admin.port': 'off',
     'upstream.security.protocol': 'SSL',
   };
 

@@ -38,7 +38,11 @@ describe('client properties', () => {
   function resolve(extraLines: string, environment: Record<string, string> = {}) {
     writeFileSync(file, CLIENT_FILE + extraLines);
     return resolveConfig({
-      flags: { 'upstream.config': file, 'security.protocol': 'SASL_PLAINTEXT' },
+      flags: {
+        'upstream.config': file,
+        'security.protocol': 'SASL_PLAINTEXT',
+        'admin.port': 'off',
+      },
       environment,
     });
   }
@@ -138,6 +142,7 @@ describe('client properties', () => {
         file,
         '--set',
         'security.protocol=SASL_PLAINTEXT',
+        '--admin-port=off',
         ...format,
       );
       expect(io.output + io.errors)

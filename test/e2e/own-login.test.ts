@@ -16,6 +16,7 @@ import {
 } from '../support/gateway/fake-deployment.ts';
 import { freePorts } from '../support/oracle.ts';
 import { rejectionOf } from '../support/rejection-of.ts';
+import { ADMIN_TOKEN, fetchWithToken } from '../support/security/admin-token.ts';
 import { clientSecurityOf } from '../support/security/client-security.ts';
 import { waitFor } from '../support/wait-for.ts';
 
@@ -34,7 +35,7 @@ describe('a gateway whose own credentials change', () => {
   const status = async ({ adminUrl }: TestInstance) =>
     (await fetch(`${adminUrl}/health/ready`)).status;
   const metric = async ({ adminUrl }: TestInstance, name: string) =>
-    (await (await fetch(`${adminUrl}/metrics`)).text())
+    (await (await fetchWithToken(`${adminUrl}/metrics`)).text())
       .split('\n')
       .find((line) => line.startsWith(`${name} `))
       ?.slice(name.length + 1);
@@ -104,6 +105,7 @@ describe('a gateway whose own credentials change', () => {
     passwordsByBroker = new Map();
     deployment = await FakeDeployment.open({
       'security.protocol': 'SASL_PLAINTEXT',
+      'admin.token': ADMIN_TOKEN,
       'upstream.security.protocol': 'SASL_PLAINTEXT',
       'upstream.sasl.mechanism': 'PLAIN',
       'upstream.sasl.username': 'headgate',

@@ -5,6 +5,7 @@ import { systemClock } from '../../src/lib/clock.ts';
 import { FakeCluster } from '../support/fake-kafka/fake-cluster.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
+import { fetchWithToken } from '../support/security/admin-token.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
 import { joinRequest } from '../support/security/sample-requests.ts';
 import { startInProcess } from '../support/server/in-process-server.ts';
@@ -37,7 +38,7 @@ describe('a failed login through a gateway', () => {
     return client;
   }
   async function warnings(): Promise<string[]> {
-    const response = await fetch(
+    const response = await fetchWithToken(
       `http://127.0.0.1:${gateway.adminAddress?.port}/api/group?group=g`,
     );
     return ((await response.json()) as OverviewResponse).diagnosis.findings

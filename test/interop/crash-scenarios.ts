@@ -17,6 +17,7 @@ import { ONE_STANDBY } from '../support/direct/faults.ts';
 import { MeteredGateway } from '../support/direct/metered-gateway.ts';
 import { readJournal } from '../support/kafka/lag-api.ts';
 import type { LoadClient } from '../support/kafka/load-client.ts';
+import { fetchWithToken } from '../support/security/admin-token.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
 import type { Scenario } from './direct/scenarios.ts';
@@ -51,7 +52,7 @@ async function journalOf({ id }: DirectApplication, { admin }: MeteredGateway): 
 
 /** Returns the outcome of each attempt so far. */
 async function outcomesOf({ admin }: MeteredGateway): Promise<string[]> {
-  const text = await (await fetch(`http://${admin}/metrics`)).text();
+  const text = await (await fetchWithToken(`http://${admin}/metrics`)).text();
   return [
     ...text.matchAll(/^headgate_transaction_aborts_total\{outcome="(\w+)"\} (\d+)/gm),
   ].flatMap(([, outcome = '', count]) => new Array<string>(Number(count)).fill(outcome));

@@ -14,6 +14,7 @@ import { MigrationOperator, ScriptedGroup } from '../support/migration/scripted-
 import { classicJoin, PARTITIONS, TOPIC } from '../support/migration/scripted-members.ts';
 import { startKafka } from '../support/oracle.ts';
 import { requireKafka } from '../support/prerequisites.ts';
+import { ADMIN_TOKEN_FLAGS } from '../support/security/admin-token.ts';
 import { WireClient } from '../support/server/wire-client.ts';
 import { classicHistoryCases } from './classic-history-cases.ts';
 import { migrationReadinessCases } from './migration-readiness-cases.ts';
@@ -263,6 +264,7 @@ extended(() => {
         configOf('headgate'),
         '--set',
         'security.protocol=SASL_PLAINTEXT',
+        ...ADMIN_TOKEN_FLAGS,
       );
       const app = await gateway().deploy({
         groupId: 'app',

@@ -49,6 +49,7 @@ describe('a secured standalone coordinator with real clients', function () {
       'ssl.certificate.location=server.crt',
       'ssl.key.location=server.key',
       'acl.file=acls',
+      `admin.token=${TOKEN}`,
       'log.level=debug',
     ];
     writeFileSync(path(`${name}.properties`), [...common, ...settings].join('\n'));
@@ -108,7 +109,6 @@ describe('a secured standalone coordinator with real clients', function () {
       'security.protocol=SASL_SSL',
       'sasl.users.file=users',
       'super.users=User:root',
-      `admin.token=${TOKEN}`,
       'admin.ssl.certificate.location=admin.crt',
       'admin.ssl.key.location=admin.key',
     );

@@ -57,6 +57,7 @@ describe('secrets that come from files', () => {
       'upstream.config': path('client'),
       'security.protocol': client.includes('SASL') ? 'SASL_PLAINTEXT' : 'PLAINTEXT',
       'gateway.allow.shared.identity': 'true',
+      'admin.port': 'off',
     }).upstream?.security;
     if (security?.files === undefined) throw new Error('The credentials are not followed');
     return { security, files: security.files.poll({ clock, log }) };

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { HostPort } from '../../src/lib/host-port.ts';
+import { ADMIN_TOKEN } from './security/admin-token.ts';
 
 /** The compiled entry point of the CLI. */
 export const mainFile = fileURLToPath(new URL('../../src/main.js', import.meta.url));
@@ -31,8 +32,11 @@ export class HeadgateProcess {
     main = mainFile,
     environment: NodeJS.ProcessEnv = {},
   ) {
+    // A command that calls an admin port gets the token of the secured fixtures.
+    const callsAdmin = args.includes('--admin') || 'HEADGATE_ADMIN' in environment;
+    const token = callsAdmin ? { HEADGATE_ADMIN_TOKEN: ADMIN_TOKEN } : {};
     const child = spawn(process.execPath, [...nodeFlags, main, ...args], {
-      env: { ...ambientEnvironment, ...environment },
+      env: { ...ambientEnvironment, ...token, ...environment },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     this.#child = child;

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GroupStateResponse } from '../../../src/admin/views.ts';
 import { directProperties } from '../../../test/support/direct/java-library.ts';
+import { ambientEnvironment } from '../../../test/support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
+import { ADMIN_TOKEN, fetchWithToken } from '../../../test/support/security/admin-token.ts';
 import { OPTIONAL_STANDBY, SHORT_HEARTBEATS, TAKEOVER_TIMEOUT } from '../case.ts';
 import type { Host } from '../host.ts';
 import type { Testbed } from '../testbed.ts';
@@ -310,7 +312,7 @@ export class CaseRun {
       await this.#waitUntil('The update did not join', () => this.view.findAbsentThreads(name));
     }
     await this.#settle();
-    const response = await fetch(`http://${admin}/groups/${id}/state`);
+    const response = await fetchWithToken(`http://${admin}/groups/${id}/state`);
     const { members } = (await response.json()) as GroupStateResponse;
     if (members.some(({ topologyEpoch }) => topologyEpoch !== this.#topologyEpoch))
       throw new Error('A member is still stale after the topology update.');
@@ -396,7 +398,7 @@ export class CaseRun {
     this.#note('drain', instance);
     // On a busy machine the command starts too late to meet the preceding operation, so a request
     // begins the drain. The command repeats that request, and reports its errors.
-    await fetch(`http://${admin}/groups/${id}/drain`, {
+    await fetchWithToken(`http://${admin}/groups/${id}/drain`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ clientIds: [`${id}-${instance}`] }),
@@ -404,13 +406,9 @@ export class CaseRun {
     })
       .then((response) => response.text())
       .catch(() => undefined);
-    const child = testbed.launch(log, process.execPath, [
-      mainFile,
-      'groups',
-      'drain',
-      id,
-      ...flags,
-    ]);
+    const args = [mainFile, 'groups', 'drain', id, ...flags];
+    const env = { ...ambientEnvironment, HEADGATE_ADMIN_TOKEN: ADMIN_TOKEN };
+    const child = testbed.launch(log, process.execPath, args, { env });
     const [code] = await once(child, 'exit');
     if (code !== 0) {
       const output = readFileSync(testbed.logFile(log), 'utf8').trim().split('\n').at(-1);

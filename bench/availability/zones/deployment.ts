@@ -14,6 +14,7 @@ import {
   startSecureCluster,
 } from '../../../test/support/kafka/secure-cluster.ts';
 import { projectRoot } from '../../../test/support/oracle.ts';
+import { ADMIN_TOKEN_FLAGS } from '../../../test/support/security/admin-token.ts';
 import type { Arm } from './arm.ts';
 import { LOST_INSTANCE } from './measure.ts';
 import { ZoneHost } from './zone-host.ts';
@@ -99,7 +100,7 @@ export class Deployment {
     ];
     if (this.#secure !== undefined) {
       await addAcls(this.#secure, haName);
-      flags.push('--set', 'security.protocol=SASL_PLAINTEXT');
+      flags.push('--set', 'security.protocol=SASL_PLAINTEXT', ...ADMIN_TOKEN_FLAGS);
       flags.push('--upstream-config', this.#clientConfig('headgate'));
     }
     const manual = readFileSync(join(projectRoot, 'docs/examples/deployment/haproxy.cfg'), 'utf8');

@@ -137,4 +137,9 @@ export const gatewaySettings = {
     {},
     "Allows an upstream listener that identifies clients only by certificate. Every client of the gateway then has the rights of Headgate's certificate, including those on Headgate's store.",
   ),
+  'gateway.allow.plaintext.clients': flag(
+    false,
+    {},
+    'Allows clients without TLS beyond loopback although the brokers use TLS. Set it only if something else, such as a service mesh, encrypts those connections.',
+  ),
 } as const;

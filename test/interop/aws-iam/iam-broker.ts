@@ -16,6 +16,7 @@ import {
   startKafka,
   withFreePorts,
 } from '../../support/oracle.ts';
+import { ADMIN_TOKEN_FLAGS } from '../../support/security/admin-token.ts';
 import { createAuthority, writeIdentity } from '../../support/security/certificates.ts';
 import { WireClient } from '../../support/server/wire-client.ts';
 import { HOST_NAMES, type Profile, REGION } from './aws-sandbox.ts';
@@ -155,7 +156,7 @@ export async function startIamBroker(folder: string): Promise<IamBroker> {
       }),
     gatewayFlags: (tokenFile) => [
       ...['--upstream', address, '--upstream-config', tokenConfig(tokenFile)],
-      ...['--set', 'security.protocol=SASL_SSL'],
+      ...['--set', 'security.protocol=SASL_SSL', ...ADMIN_TOKEN_FLAGS],
       ...['--set', `ssl.certificate.location=${tls.cert}`, '--set', `ssl.key.location=${tls.key}`],
     ],
     stop: () => broker.stop(),

@@ -26,6 +26,7 @@ import {
   startSecureCluster,
 } from '../../support/kafka/secure-cluster.ts';
 import { freePorts } from '../../support/oracle.ts';
+import { ADMIN_TOKEN } from '../../support/security/admin-token.ts';
 import {
   createAuthority,
   type TestIdentity,
@@ -103,6 +104,7 @@ export class CertificateSite {
       `ssl.certificate.location=${cert}`,
       `ssl.key.location=${key}`,
       'gateway.upstream.is.apache.kafka=true',
+      `admin.token=${ADMIN_TOKEN}`,
     ];
     return [
       ...['--upstream', this.brokers.map(formatHostPort).join()],

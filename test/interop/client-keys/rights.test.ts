@@ -7,6 +7,7 @@ import { DirectApplication, EXACTLY_ONCE } from '../../support/direct/direct-app
 import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
 import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
+import { fetchWithToken } from '../../support/security/admin-token.ts';
 import type { TestIdentity } from '../../support/security/certificates.ts';
 import {
   errorsOf,
@@ -36,7 +37,7 @@ describe('a gateway with a client key for each application, and default settings
 
   const identityOf = (name: string) => identities.get(name) ?? expect.fail(`No ${name}`);
   const connect = (name: string, address: HostPort) => site.connect(identityOf(name), address);
-  const metrics = async () => (await fetch(`http://${single.admin}/metrics`)).text();
+  const metrics = async () => (await fetchWithToken(`http://${single.admin}/metrics`)).text();
   const logged = (...texts: readonly string[]) =>
     waitFor(`a log line with ${texts}`, () =>
       single.log().find((line) => texts.every((text) => line.includes(text))),

@@ -13,6 +13,7 @@ import {
   startDirectClient,
 } from '../../support/direct/direct-application.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
+import { fetchWithToken } from '../../support/security/admin-token.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 export const THREADS = 2;
@@ -168,7 +169,7 @@ export class Rollout {
     const request = { method: 'POST', headers, body: JSON.stringify({ processIds, ...options }) };
     let body = '';
     const isSafe = async () => {
-      const response = await fetch(this.url(route), request);
+      const response = await fetchWithToken(this.url(route), request);
       body = await response.text();
       return response.ok || undefined;
     };

@@ -7,6 +7,7 @@ import type { HostPort } from '../../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import type { SecureCluster } from '../../support/kafka/secure-cluster.ts';
 import { freePorts } from '../../support/oracle.ts';
+import { ADMIN_TOKEN, fetchWithToken } from '../../support/security/admin-token.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
 const SHARD_COUNT = 3;
@@ -42,6 +43,7 @@ export async function startRelayingInstances(
     `offsets.topic.num.partitions=${SHARD_COUNT}`,
     'ha.peer.secret=the-secret-of-this-deployment',
     'assignor.threads=1',
+    `admin.token=${ADMIN_TOKEN}`,
     `ssl.certificate.location=${file('tls/gateway.crt')}`,
     `ssl.key.location=${file('tls/gateway.key')}`,
   ];
@@ -61,7 +63,7 @@ export async function startRelayingInstances(
     start(withCertificates),
   ]);
   const instances = await waitFor('each instance to serve a shard', async () => {
-    const response = await fetch(`http://127.0.0.1:${receiver.adminPort}/instances`);
+    const response = await fetchWithToken(`http://127.0.0.1:${receiver.adminPort}/instances`);
     const { instances, shards } = (await response.json()) as InstancesResponse;
     const isBalanced =
       instances.filter((other) => other.shards.length === 1).length === SHARD_COUNT;

@@ -9,6 +9,7 @@ import { errorName } from '../../../src/wire/errors.ts';
 import { extended } from '../../support/extended.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { freePorts, run } from '../../support/oracle.ts';
+import { ADMIN_TOKEN_FLAGS, fetchWithToken } from '../../support/security/admin-token.ts';
 import { clientSecurityOf } from '../../support/security/client-security.ts';
 import { runTool } from '../../support/security/key-stores.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -48,6 +49,7 @@ export function rotationCases({
       join(directory(), name),
       '--admin-port',
       `${adminPort}`,
+      ...ADMIN_TOKEN_FLAGS,
       ...flags,
     );
     cleanUps.push(() => gateway.kill('SIGKILL'));
@@ -56,7 +58,7 @@ export function rotationCases({
       address,
       logged: (pattern: RegExp) => gateway.waitForLine(gateway.err, pattern),
       log: () => gateway.err.join('\n'),
-      get: (path: string) => fetch(`http://127.0.0.1:${adminPort}${path}`),
+      get: (path: string) => fetchWithToken(`http://127.0.0.1:${adminPort}${path}`),
       async connect(properties: Record<string, string> = {}) {
         const security = clientSecurityOf(properties);
         const connection = await ClientConnection.open(address, { clientId: 'test', security });

@@ -22,6 +22,7 @@ import {
 import { freePorts, run } from '../../support/oracle.ts';
 import { requireKafka, requireTools } from '../../support/prerequisites.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
+import { fetchWithToken } from '../../support/security/admin-token.ts';
 import { clientSecurityOf } from '../../support/security/client-security.ts';
 import { joinRequest } from '../../support/security/sample-requests.ts';
 import { createTopics } from '../../support/server/open-coordinator.ts';
@@ -98,7 +99,7 @@ function describeRelease(version: string): void {
         'sasl.jaas.config': `${SECURITY_PACKAGE}.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub="${user}";`,
       });
     const get = async (path: string) =>
-      (await fetch(`http://127.0.0.1:${adminPort}${path}`)).text();
+      (await fetchWithToken(`http://127.0.0.1:${adminPort}${path}`)).text();
     const tool = async (user: string, name: ToolName, ...args: string[]) =>
       (
         await tools.run(name, [

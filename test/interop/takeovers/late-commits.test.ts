@@ -17,6 +17,7 @@ import {
   startSecureCluster,
 } from '../../support/kafka/secure-cluster.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
+import { ADMIN_TOKEN_FLAGS } from '../../support/security/admin-token.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { awaitOutcomes, Victim } from '../crash-scenarios.ts';
 import { defineScenarios, type Scenario } from '../direct/scenarios.ts';
@@ -102,7 +103,7 @@ extendedSuite("a commit that follows Headgate's abort, with TLS, SASL and ACLs",
     const port = Number(secure.addresses[0]?.split(':')[1]) + SASL_PORT_OFFSET;
     return MeteredGateway.behindProxy(folder, `127.0.0.1:${port}`, [
       ...['--upstream-config', join(folder, 'clients/headgate-sasl_plaintext.properties')],
-      ...['--set', 'security.protocol=SASL_SSL'],
+      ...['--set', 'security.protocol=SASL_SSL', ...ADMIN_TOKEN_FLAGS],
       ...['--set', `ssl.certificate.location=${join(folder, 'tls/gateway.crt')}`],
       ...['--set', `ssl.key.location=${join(folder, 'tls/gateway.key')}`],
       ...TAKEOVER_FLAGS,

@@ -16,6 +16,7 @@ import {
   startSecureCluster,
 } from '../../support/kafka/secure-cluster.ts';
 import { freePorts } from '../../support/oracle.ts';
+import { ADMIN_TOKEN } from '../../support/security/admin-token.ts';
 
 const HOST = '127.0.0.1';
 const SHARDS = 6;
@@ -83,6 +84,7 @@ export class Site implements Coordinator {
     this.bootstrap = `${HOST}:${meterPort}`;
     const settings = [
       'security.protocol=SASL_PLAINTEXT',
+      `admin.token=${ADMIN_TOKEN}`,
       'ha.peer.secret=a-secret-for-this-test',
       `advertised.port=${meterPort}`,
       `offsets.topic.num.partitions=${SHARDS}`,

@@ -5,6 +5,7 @@ import type { Handler, IncomingConnection, IncomingRequest } from '../../../src/
 import { RESOURCE_TYPES } from '../../../src/server/handlers/config-resources.ts';
 import { apiByKey } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { ADMIN_TOKEN } from '../security/admin-token.ts';
 import type { FakeCluster } from './fake-cluster.ts';
 import { KERBEROS_EXCHANGES, type KerberosExchange } from './fake-kerberos.ts';
 
@@ -25,6 +26,7 @@ type Login = {
 /** The settings of a gateway in front of a cluster with {@link FakeSecurity}. */
 export const SASL_GATEWAY_SETTINGS = {
   'security.protocol': 'SASL_PLAINTEXT',
+  'admin.token': ADMIN_TOKEN,
   'upstream.security.protocol': 'SASL_PLAINTEXT',
   'upstream.sasl.mechanism': 'PLAIN',
   'upstream.sasl.jaas.config':

@@ -7,6 +7,7 @@ import type { HostPort } from '../../../src/lib/host-port.ts';
 import type { ClientSecurity } from '../../../src/security/client/client-security.ts';
 import { FakeCluster } from '../fake-kafka/fake-cluster.ts';
 import { RecordingLogger } from '../recording-logger.ts';
+import { fetchWithToken } from '../security/admin-token.ts';
 import {
   type InProcessServer,
   type Settings,
@@ -52,7 +53,8 @@ export class FakeDeployment {
     );
     const instance: TestInstance = {
       ...running,
-      get: async <T>(path: string) => (await (await fetch(running.adminUrl + path)).json()) as T,
+      get: async <T>(path: string) =>
+        (await (await fetchWithToken(running.adminUrl + path)).json()) as T,
       stop: () => {
         this.#instances.delete(instance);
         return running.stop();

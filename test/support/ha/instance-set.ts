@@ -8,6 +8,7 @@ import { formatHostPort, type HostPort } from '../../../src/lib/host-port.ts';
 import { HeadgateProcess, mainFile } from '../headgate-process.ts';
 import { freePorts } from '../oracle.ts';
 import { releasedMainFile } from '../released-build.ts';
+import { fetchWithToken } from '../security/admin-token.ts';
 import { waitFor } from '../wait-for.ts';
 import { type Haproxy, startHaproxy } from './haproxy.ts';
 
@@ -199,7 +200,7 @@ export class InstanceSet {
     const [host] = this.#responsive;
     if (host === undefined) throw new Error('No instance is running');
     const url = `http://${this.adminAddress(host)}${path}`;
-    const response = await fetch(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
+    const response = await fetchWithToken(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
     if (!response.ok) throw new Error(`GET ${url} failed: ${await response.text()}`);
     return (await response.json()) as T;
   }
@@ -207,7 +208,7 @@ export class InstanceSet {
   /** Reads a route of an instance's metrics port. */
   probe(host: string, path: '/metrics' | '/health/ready'): Promise<Response> {
     const url = `http://${host}:${this.#port + PORT_OFFSETS.metrics}${path}`;
-    return fetch(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
+    return fetchWithToken(url, { signal: AbortSignal.timeout(ADMIN_TIMEOUT_MS) });
   }
 
   async destroy(): Promise<void> {

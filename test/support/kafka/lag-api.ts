@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { JournalResponse } from '../../../src/admin/views.ts';
 import type { LagResponse } from '../../../src/lag/types.ts';
+import { fetchWithToken } from '../security/admin-token.ts';
 import { waitFor } from '../wait-for.ts';
 
 const POLL_INTERVAL_MS = 1_000;
@@ -16,7 +17,7 @@ export function waitForResponse<T>(
   let body = '';
   const poll = async () => {
     // A starved server can close an idle connection just as the next poll reuses it.
-    const response = await fetch(url, { headers: { connection: 'close' } });
+    const response = await fetchWithToken(url, { headers: { connection: 'close' } });
     body = await response.text();
     if (!response.ok) return undefined;
     const parsed: T = JSON.parse(body);

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { ADMIN_TOKEN_FLAGS } from '../security/admin-token.ts';
 import { plainLogin } from '../security/plain-login.ts';
 import { WireClient } from '../server/wire-client.ts';
 import { type Acl, createAcls } from './acls.ts';
@@ -68,7 +69,7 @@ export async function startSecureCluster(
     secureBootstrap,
     gatewayFlags: [
       ...['--upstream', secureBootstrap, '--upstream-config', clientConfig('headgate')],
-      ...['--set', 'security.protocol=SASL_SSL'],
+      ...['--set', 'security.protocol=SASL_SSL', ...ADMIN_TOKEN_FLAGS],
       ...['--set', `ssl.certificate.location=${join(directory, 'tls/gateway.crt')}`],
       ...['--set', `ssl.key.location=${join(directory, 'tls/gateway.key')}`],
     ],

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { MigrationStatus } from '../../../src/gateway/migration/status.ts';
+import { fetchWithToken } from '../security/admin-token.ts';
 import { WireClient } from '../server/wire-client.ts';
 import { waitFor } from '../wait-for.ts';
 import { GroupAudit } from './group-audit.ts';
@@ -31,7 +32,7 @@ export class MigrationOperator {
 
   /** Resolves to undefined while the group does not exist or its shard is loading. */
   async status(): Promise<MigrationStatus | undefined> {
-    const response = await fetch(this.#url);
+    const response = await fetchWithToken(this.#url);
     const status = (await response.json()) as MigrationStatus;
     return response.ok ? status : undefined;
   }
@@ -58,7 +59,7 @@ export class MigrationOperator {
   handBack(): Promise<void> {
     const request = { method: 'POST', body: '{}', headers: { 'content-type': 'application/json' } };
     return this.until('the hand-back to start', async () => {
-      const response = await fetch(`${this.#url}/hand-back`, request);
+      const response = await fetchWithToken(`${this.#url}/hand-back`, request);
       await response.text();
       return response.ok;
     });

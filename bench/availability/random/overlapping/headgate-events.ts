@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { shardOf } from '../../../../machines/model/ids.ts';
 import type { InstancesResponse } from '../../../../src/admin/api/types.ts';
 import { INSTANCE_HOSTS, type InstanceSet } from '../../../../test/support/ha/instance-set.ts';
+import { fetchWithToken } from '../../../../test/support/security/admin-token.ts';
 import { waitFor } from '../../../../test/support/wait-for.ts';
 import { type Deployment, FAILOVER_MS } from '../headgate-faults.ts';
 import type { OverlappingEvent } from './events.ts';
@@ -53,7 +54,7 @@ async function readOwners(
   groupIds: readonly string[],
 ): Promise<Map<string, string>> {
   const signal = AbortSignal.timeout(WATCH_INTERVAL_MS);
-  const view = await fetch(`http://${admin}/instances`, { signal })
+  const view = await fetchWithToken(`http://${admin}/instances`, { signal })
     .then((response) => (response.ok ? (response.json() as Promise<InstancesResponse>) : undefined))
     .catch(() => undefined);
   const owners = new Map<string, string>();

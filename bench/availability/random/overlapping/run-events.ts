@@ -3,6 +3,7 @@ import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import type { OverviewResponse } from '../../../../src/admin/api/types.ts';
 import { INSTANCE_HOSTS, type InstanceSet } from '../../../../test/support/ha/instance-set.ts';
 import type { KafkaCluster } from '../../../../test/support/kafka/cluster.ts';
+import { fetchWithToken } from '../../../../test/support/security/admin-token.ts';
 import { waitFor } from '../../../../test/support/wait-for.ts';
 import type { CaseRun } from '../case-run.ts';
 import type { Deployment } from '../headgate-faults.ts';
@@ -79,7 +80,7 @@ async function strikeInHandover(
     (name) => run.view.tasksOn(`${id}-${name}`).length > 0,
   );
   const request = (route: 'drain' | 'undrain'): Promise<boolean> =>
-    fetch(`http://${adminOf(deployment.instances)}/groups/${id}/${route}`, {
+    fetchWithToken(`http://${adminOf(deployment.instances)}/groups/${id}/${route}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ clientIds: [`${id}-${jvm.name}`] }),

@@ -7,6 +7,7 @@ import type { ScalingResponse } from '../../../../src/admin/scaling-routes.ts';
 import type { VerdictCase } from '../../../lag/verdict-cases.ts';
 import { directProperties } from '../../../support/direct/java-library.ts';
 import type { LoadClient } from '../../../support/kafka/load-client.ts';
+import { fetchWithToken } from '../../../support/security/admin-token.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { type Application, EXACTLY_ONCE, type Options } from '../application.ts';
 
@@ -157,7 +158,7 @@ export class VerdictRun {
   }
 
   async get<T>(path: string, endMs = Date.now() + SETTLE_MAX_MS): Promise<T | undefined> {
-    const response = await fetch(`http://${this.app.rig.admin}/${path}`);
+    const response = await fetchWithToken(`http://${this.app.rig.admin}/${path}`);
     const body = await response.json();
     if (response.status === 404) return undefined;
     // The server builds only 32 views at once, and a request can time out while many applications start.
