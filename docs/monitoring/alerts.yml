@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: Prometheus cannot scrape Headgate
-          description: Check the process and its log. On Kubernetes, also check that the pods exist and are scheduled.
+          description: Check the process and its log. If the target reports status 401, give Prometheus admin.read.token. On Kubernetes, also check that the pods exist and are scheduled.
 
       - alert: HeadgateShardsUnavailable
         expr: headgate_shard_unavailable == 1

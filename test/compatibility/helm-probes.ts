@@ -15,6 +15,11 @@ const TUNING = [
   ...['startupProbe', 'readinessProbe', 'livenessProbe'],
 ];
 
+/** The changelog's upgrade steps for those values files that need one, by the name of the Helm release. */
+const UPGRADE_STEPS: Readonly<Record<string, readonly string[]>> = {
+  extended: ['--set', 'service.loadBalancerSourceRanges={10.0.0.0/8}'],
+};
+
 type Schema = {
   readonly $ref?: string;
   readonly type?: string | readonly string[];
@@ -53,6 +58,7 @@ async function render(build: Build, folder: string, ignored: readonly string[]):
   const { appVersion } = parse(await readChartFile(build, 'Chart.yaml'));
   return collect(Object.keys(files), async (release) => {
     const args = ['template', release, join(build.root, CHART), '--values', '-'];
+    args.push(...(UPGRADE_STEPS[release] ?? []));
     const { code, out, errors } = await runClient('helm', args, stringify(files[release]));
     if (code !== 0) throw new Error(`The values "${release}" do not render: ${errors}`);
     const objects = parseManifest(out.replace(`:${appVersion}"`, ':APP_VERSION"'));

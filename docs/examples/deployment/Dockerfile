@@ -22,8 +22,8 @@ RUN chmod +x dist/src/main.js && ln -s /opt/headgate/dist/src/main.js /usr/local
 # This is the image's "node" user. Kubernetes needs a number to verify runAsNonRoot.
 USER 1000:1000
 WORKDIR /home/node
-# A new volume at the default data.dir takes the owner of this directory.
-RUN mkdir headgate-data
+# A new volume at the default data.dir takes the owner and the mode of this directory.
+RUN mkdir -m 700 headgate-data
 # The server also needs HEADGATE_ADVERTISED_HOST, the name by which clients reach it.
 ENV HEADGATE_HOST=0.0.0.0
 ENV HEADGATE_METRICS_HOST=0.0.0.0

@@ -3,7 +3,13 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { parse, stringify } from 'yaml';
 import { extendedSuite } from '../../support/extended.ts';
-import { CHART, chartFlags, renderChart, runClient } from '../../support/kubernetes/helm.ts';
+import {
+  CHART,
+  chartFlags,
+  readmeBlocks,
+  renderChart,
+  runClient,
+} from '../../support/kubernetes/helm.ts';
 import { containerOf, findObject, parseManifest } from '../../support/kubernetes/manifest.ts';
 import { podSettings } from '../../support/kubernetes/pod.ts';
 import {
@@ -22,6 +28,17 @@ const CLIENT_KEYS = {
   brokers: { tls: { enabled: true, clientSecretName: 'kafka' } },
   settings: { 'gateway.client.keys.dir': '/run/keys' },
 };
+
+const CERTIFICATES_ASKED = { ...CLIENT_KEYS.tls, clientAuth: 'requested' };
+/** The values with which every client must authenticate. */
+const AUTHENTICATED = { SASL: { sasl: SASL }, certificates: { tls: CLIENT_KEYS.tls } };
+const POD_MONITOR = { podMonitor: { enabled: true } };
+const TLS_BROKERS = { brokers: { tls: { enabled: true } } };
+
+const loadBalancer = (loadBalancerSourceRanges?: unknown) => ({
+  service: { type: 'LoadBalancer', loadBalancerSourceRanges },
+  settings: { 'advertised.host': 'headgate.example.com' },
+});
 
 /** Values that cannot work, and what the error must say. */
 const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
@@ -74,7 +91,7 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   [{ brokers: CLIENT_KEYS.brokers }, /client\.keys\.dir.*sasl\.mechanism.*shared\.identity=true/],
   [{ ...CLIENT_KEYS, tls: {} }, /keys\.dir needs a certificate from every client/],
   [
-    { ...CLIENT_KEYS, tls: { ...CLIENT_KEYS.tls, clientAuth: 'requested' } },
+    { ...CLIENT_KEYS, tls: CERTIFICATES_ASKED },
     /keys\.dir needs a certificate .* tls\.clientAuth=required/,
   ],
   [{ ...CLIENT_KEYS, brokers: {} }, /keys\.dir needs TLS to the brokers/],
@@ -88,6 +105,35 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
   ],
   [{ admin: { readTokenSecret: SECRET_KEY } }, /readTokenSecret needs admin\.tokenSecret\.name/],
   [{ admin: { tokenSecret: SECRET_KEY, readTokenSecret: SECRET_KEY } }, /must differ/],
+  ...Object.values(AUTHENTICATED).flatMap((values) => [
+    [{ ...values, monitoring: POD_MONITOR }, /podMonitor needs admin\.readTokenSecret/] as const,
+    [
+      { ...values, monitoring: POD_MONITOR, admin: { tokenSecret: SECRET_KEY } },
+      /podMonitor needs admin\.readTokenSecret/,
+    ] as const,
+    [
+      { ...values, monitoring: { scrapeAnnotations: true }, admin: TOKENS },
+      /scrapeAnnotations cannot give Prometheus the token .* Set it to false/,
+    ] as const,
+  ]),
+  ...['admin-token', 'peer-secret'].map(
+    (key) =>
+      [
+        { sasl: SASL, admin: { readTokenSecret: { name: 'headgate', key } } },
+        /must differ/,
+      ] as const,
+  ),
+  [TLS_BROKERS, /without TLS\. Set tls\.secretName, or.*allow\.plaintext\.clients=true/],
+  [{ ...TLS_BROKERS, sasl: { ...SASL, mechanism: 'PLAIN' } }, /without TLS/],
+  [{ ...TLS_BROKERS, settings: { 'gateway.allow.plaintext.clients': 'false' } }, /without TLS/],
+  [loadBalancer(), /clients do not authenticate.* service\.loadBalancerSourceRanges/],
+  [loadBalancer(null), /clients do not authenticate/],
+  [{ ...loadBalancer([]), tls: CERTIFICATES_ASKED, admin: TOKENS }, /clients do not authenticate/],
+  [loadBalancer('10.0.0.0/8'), /loadBalancerSourceRanges/],
+  ...['', '10.0.0.1', '10.0.0.0/8,192.0.2.0/24', '$RANGE'].map(
+    (range) => [loadBalancer([range]), /expected one network/] as const,
+  ),
+  [{ service: { loadBalancerSourceRanges: ['10.0.0.0/8'] } }, /restricts only a load balancer/],
   [{ settings: { 'log.levle': 'debug' } }, /settings has the unknown setting "log\.levle"/],
   [{ settings: { log: { level: 'debug' } } }, /settings\.log is a map/],
   [{ settings: { 'admin.host': '0.0.0.0' } }, /not have admin\.host\. Use admin\.tokenSecret/],
@@ -133,13 +179,6 @@ function skipWithoutHelm(test: Mocha.Context): void {
   test.skip();
 }
 
-/** Returns the blocks of values under a heading of the chart's README. */
-function readmeBlocks(heading: string): readonly string[] {
-  const sections = readFileSync(join(CHART, 'README.md'), 'utf8').split(/^## /m);
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? expect.fail(heading);
-  return [...section.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, block = '']) => block);
-}
-
 describe('kubernetes.yaml', () => {
   it('is what the Helm chart renders', async function () {
     skipWithoutHelm(this);
@@ -153,12 +192,24 @@ describe('kubernetes.yaml', () => {
 describe("the values in the chart's README", () => {
   const names = [
     'headgate-tls',
+    'headgate-admin-tls',
     'headgate-kafka',
     'kafka-cluster-ca-cert',
     'kafka-clients-ca-cert',
   ];
   const secrets = { ...SECRETS, ...Object.fromEntries(names.map((name) => [name, SECRETS.tls])) };
   const CERTIFICATES = 'A certificate for each application';
+
+  it('give the admin port a certificate, and the commands in the pod its authority', async function () {
+    skipWithoutHelm(this);
+    const manifest = await renderChart(parse(readmeBlocks('HTTPS on the admin port').join('')));
+    const values = await podSettings(manifest, { ...secrets, 'headgate-admin': SECRETS.headgate });
+    expect(values['admin.ssl.certificate.location']).to.be.a('string');
+    expect(containerOf(manifest)).to.containSubset({
+      env: [{ name: 'HEADGATE_ADMIN_CA', value: '/run/admin/ca.crt' }],
+      volumeMounts: [{ mountPath: '/run/admin' }],
+    });
+  });
 
   it("mount each application's Secret in a subdirectory of the client keys", async function () {
     skipWithoutHelm(this);
@@ -288,6 +339,7 @@ extendedSuite('the Helm chart', function () {
     });
     expect(findObject(manifest, 'Service')).to.deep.nested.include({
       'spec.type': 'LoadBalancer',
+      'spec.loadBalancerSourceRanges': PLATFORM_VALUES.service.loadBalancerSourceRanges,
       'metadata.annotations': { internal: 'true' },
     });
     expect(manifest.map(({ kind }) => kind)).to.include('ServiceAccount');
@@ -343,8 +395,62 @@ extendedSuite('the Helm chart', function () {
     expect(await adminPorts({ admin: TOKENS })).to.deep.equal(['headgate-admin']);
   });
 
+  const tokensOf = async (values: object) => {
+    const settings = await podSettings(await renderChart(values), {
+      ...SECRETS,
+      peers: { shared: SECRETS.headgate['peer-secret'], 'admin-token': 'peers-0123456789abcdef' },
+    });
+    return [settings['admin.host'], settings['admin.token']?.reveal()];
+  };
+
+  for (const [name, values] of Object.entries(AUTHENTICATED)) {
+    it(`takes the admin token from the peer Secret, and keeps its port on loopback, with ${name}`, async () => {
+      const peerSecret = { name: 'peers', key: 'shared' };
+      expect(await tokensOf({ ...values, peerSecret })).to.deep.equal([
+        '127.0.0.1',
+        'peers-0123456789abcdef',
+      ]);
+      const services = (await renderChart(values)).filter(({ kind }) => kind === 'Service');
+      expect(services.map(({ metadata }) => metadata.name)).to.deep.equal(['headgate']);
+      expect(await tokensOf({ ...values, peerSecret, admin: TOKENS })).to.deep.equal([
+        '0.0.0.0',
+        SECRETS.headgate['admin-token'],
+      ]);
+    });
+
+    it(`gives the PodMonitor only the read token with ${name}`, async () => {
+      const manifest = await renderChart({ ...values, admin: TOKENS, monitoring: POD_MONITOR });
+      const credentials = { name: 'headgate', key: 'read-token' };
+      expect(findObject(manifest, 'PodMonitor').spec.podMetricsEndpoints).to.deep.equal([
+        { port: 'metrics', authorization: { type: 'Bearer', credentials } },
+      ]);
+    });
+
+    it(`has a load balancer without source ranges with ${name}`, async () => {
+      const { spec } = findObject(await renderChart({ ...values, ...loadBalancer() }), 'Service');
+      expect(spec)
+        .to.include({ type: 'LoadBalancer' })
+        .and.not.to.have.property('loadBalancerSourceRanges');
+    });
+  }
+
+  it('needs no token while a client can connect without a certificate', async () => {
+    const monitoring = { ...POD_MONITOR, scrapeAnnotations: true };
+    expect(await tokensOf({ tls: CERTIFICATES_ASKED, monitoring })).to.deep.equal([
+      '127.0.0.1',
+      undefined,
+    ]);
+  });
+
+  it("serves the admin port without the clients' certificate", async () => {
+    const manifest = await renderChart({ tls: { secretName: 'tls' }, admin: TOKENS });
+    expect((await podSettings(manifest, SECRETS))['admin.ssl.certificate.location']).to.equal(
+      undefined,
+    );
+  });
+
   it('selects only the pods of its own release', async () => {
-    const values = { admin: TOKENS, monitoring: { podMonitor: { enabled: true } } };
+    const values = { admin: TOKENS, monitoring: POD_MONITOR };
     for (const [release, app] of Object.entries({ headgate: 'headgate', b: 'b-headgate' })) {
       const manifest = await renderChart(values, { release });
       const selectors = manifest.map(({ kind, spec }) =>

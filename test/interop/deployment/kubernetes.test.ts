@@ -217,7 +217,12 @@ extended(() => {
       });
       await server.createNamespace('update');
       await apply(released);
-      const changes = ['HEADGATE_ADMIN_HOST=0.0.0.0', 'HEADGATE_UPSTREAM_SECURITY_PROTOCOL=SSL'];
+      const changes = [
+        'HEADGATE_ADMIN_HOST=0.0.0.0',
+        `HEADGATE_ADMIN_TOKEN=${SECRETS.headgate['admin-token']}`,
+        'HEADGATE_UPSTREAM_SECURITY_PROTOCOL=SSL',
+        'HEADGATE_GATEWAY_ALLOW_PLAINTEXT_CLIENTS=true',
+      ];
       await server.run('kubectl', 'update', ['set', 'env', 'deployment/headgate', ...changes]);
       const before = await state();
       expect(await apply(readFileSync(join(projectRoot, path), 'utf8'))).not.to.include('created');

@@ -1,5 +1,7 @@
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { expect } from 'chai';
 import { stringify } from 'yaml';
 import { projectRoot } from '../oracle.ts';
 import { inTemporaryFolder } from '../temporary-folder.ts';
@@ -44,4 +46,11 @@ export async function renderChart(
   const { code, out, errors } = await runClient('helm', args, stringify(values));
   if (code !== 0) throw new Error(errors);
   return parseManifest(out);
+}
+
+/** Returns the blocks of values under a heading of the chart's README. */
+export function readmeBlocks(heading: string): readonly string[] {
+  const sections = readFileSync(join(CHART, 'README.md'), 'utf8').split(/^## /m);
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? expect.fail(heading);
+  return [...section.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, block = '']) => block);
 }

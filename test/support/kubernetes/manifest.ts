@@ -52,7 +52,16 @@ type Specs = {
     readonly ports: readonly { readonly name: string; readonly port: number }[];
   };
   readonly PodDisruptionBudget: Selecting & { readonly unhealthyPodEvictionPolicy?: string };
-  readonly PodMonitor: Selecting & { readonly jobLabel: string };
+  readonly PodMonitor: Selecting & {
+    readonly jobLabel: string;
+    readonly podMetricsEndpoints: readonly {
+      readonly port: string;
+      readonly authorization?: {
+        readonly type: string;
+        readonly credentials: { readonly name: string; readonly key: string };
+      };
+    }[];
+  };
 };
 
 type ObjectOf<Kind extends keyof Specs> = {

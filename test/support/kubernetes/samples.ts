@@ -34,7 +34,11 @@ export const PLATFORM_VALUES = {
   tls: { secretName: 'tls' },
   commonLabels: { team: 'streams' },
   podLabels: { mesh: 'none' },
-  service: { type: 'LoadBalancer', annotations: { internal: 'true' } },
+  service: {
+    type: 'LoadBalancer',
+    annotations: { internal: 'true' },
+    loadBalancerSourceRanges: ['10.0.0.0/8', '2001:db8::/32'],
+  },
   settings: { 'advertised.host': 'headgate.example.com' },
   serviceAccount: { create: true },
   affinity: {
@@ -60,8 +64,22 @@ type Variant = { readonly values: object; readonly settings: Partial<SettingValu
 /** Additions to the example's values, and some of the settings that they must give. */
 export const VARIANTS: Readonly<Record<string, Variant>> = {
   plaintext: {
-    values: {},
+    values: { monitoring: { scrapeAnnotations: true } },
     settings: { 'security.protocol': 'PLAINTEXT', 'admin.host': '127.0.0.1' },
+  },
+  'SASL in a service mesh': {
+    values: {
+      sasl: SASL,
+      brokers: { tls: { enabled: true } },
+      admin: { readTokenSecret: TOKENS.readTokenSecret },
+      settings: { 'gateway.allow.plaintext.clients': true },
+      secretSettings: { 'admin.previous.token': { name: 'headgate', key: 'previous-token' } },
+    },
+    settings: {
+      'security.protocol': 'SASL_PLAINTEXT',
+      'upstream.security.protocol': 'SASL_SSL',
+      'admin.host': '127.0.0.1',
+    },
   },
   'other ports and high node ids': {
     values: {
@@ -112,7 +130,6 @@ export const VARIANTS: Readonly<Record<string, Variant>> = {
       brokers: { tls: { enabled: true, caSecret: { name: 'kafka' } } },
       sasl: SASL,
       admin: TOKENS,
-      monitoring: { scrapeAnnotations: true },
       secretSettings: {
         'admin.previous.token': { name: 'headgate', key: 'previous-token' },
         'admin.ssl.certificate.location': { name: 'tls', key: 'tls.crt' },

@@ -22,7 +22,8 @@ brokers:
   nodeIds: []
   # Raise this for ids such as 1001. To change it, stop all instances first.
   firstNodeId: 0
-  # TLS from Headgate to the brokers.
+  # TLS from Headgate to the brokers. It needs tls.secretName too, unless a service mesh encrypts the
+  # clients' connections and `settings` has gateway.allow.plaintext.clients: true.
   tls:
     enabled: false
     # A PEM, JKS or PKCS12 trust store. Without one, Headgate trusts the public authorities.
@@ -51,10 +52,12 @@ sasl:
 peerSecret: { name: headgate, key: peer-secret }
 
 admin:
-  # With a token, the Service NAME-admin leads to the admin API and the console. Without one, the
-  # admin port stays on each pod's loopback address.
+  # With this token, the Service NAME-admin leads to the admin API and the console. It serves HTTP
+  # unless `secretSettings` gives it a certificate; see README.md.
+  # Without this value, the admin port stays on each pod's loopback address. If clients authenticate,
+  # with SASL or tls.clientAuth: required, its token is then the key admin-token of peerSecret's Secret.
   tokenSecret: { name: "", key: admin-token }
-  # A second token, which only reads.
+  # A second token, which only reads. If clients authenticate, Prometheus needs it.
   readTokenSecret: { name: "", key: read-token }
 
 ports:
@@ -67,6 +70,9 @@ ports:
 service:
   # ClusterIP, or LoadBalancer for clients outside the cluster, which needs advertised.host in `settings`.
   type: ClusterIP
+  # The networks that may use the load balancer, such as 10.0.0.0/8. Include those of clients inside the
+  # cluster. A load balancer needs this list unless clients authenticate. It does not cover the node ports.
+  loadBalancerSourceRanges: []
   # On most clouds, a load balancer is public unless an annotation makes it internal.
   # By default, the AWS Load Balancer Controller checks each port itself, so its readiness gates
   # would never pass. These annotations make it check the metrics port. They have not been run.
@@ -84,9 +90,10 @@ serviceAccount:
   annotations: {}
 
 monitoring:
-  # Adds the prometheus.io annotations to the pods.
+  # Adds the prometheus.io annotations to the pods. They carry no token, so this is refused if clients authenticate.
   scrapeAnnotations: false
   # Needs the Prometheus Operator. The labels are those by which your Prometheus selects monitors.
+  # If clients authenticate, it needs admin.readTokenSecret, and sends that token.
   podMonitor:
     enabled: false
     labels: {}

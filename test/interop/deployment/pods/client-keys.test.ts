@@ -5,27 +5,24 @@ import { expect } from 'chai';
 import type { GroupStateResponse } from '../../../../src/admin/views.ts';
 import { extendedSuite } from '../../../support/extended.ts';
 import { Cluster } from '../../../support/kubernetes/cluster.ts';
-import { projectRoot } from '../../../support/oracle.ts';
+import { readmeBlocks } from '../../../support/kubernetes/helm.ts';
 import { createAuthority, writeIdentity } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { APPLICATIONS, Progress } from './progress.ts';
-import { awaitRollout, commandsOf, evictPod, requireCluster, startWithBroker } from './set-up.ts';
+import {
+  applicationWith,
+  awaitRollout,
+  commandsOf,
+  evictPod,
+  requireCluster,
+  startWithBroker,
+} from './set-up.ts';
 
 const EXAMPLES = 'docs/examples/deployment';
 const ACLS =
   'kubectl exec broker -- java org.apache.kafka.tools.AclCommand --bootstrap-server broker1:9092 --add';
 
-const read = (path: string): string => readFileSync(join(projectRoot, path), 'utf8');
 const inOneLine = (pem: string): string => pem.replaceAll('\n', ' ');
-
-/** The section's two blocks of values, for this test's applications. */
-function chartValues(): string[] {
-  const sections = read(`${EXAMPLES}/chart/README.md`).split('\n## ');
-  const section = sections.find((text) => text.startsWith('A certificate for each')) ?? '';
-  return [...section.matchAll(/^```yaml\n(.*?)^```$/gms)].map(([, values = '']) =>
-    values.replaceAll('billing', 'payments'),
-  );
-}
 
 extendedSuite("the chart with client keys in the layout of Strimzi's Secrets", function () {
   this.timeout(900_000);
@@ -65,12 +62,7 @@ extendedSuite("the chart with client keys in the layout of Strimzi's Secrets", f
       `ssl.keystore.certificate.chain=${inOneLine(cert)}`,
       `ssl.keystore.key=${inOneLine(key)}`,
     ];
-    const text = read(`${EXAMPLES}/${manifest}`)
-      .replaceAll(/(broker.):9092/g, '$1:9093')
-      .replace(/^( +)application\.id=.*/m, (line, indent) =>
-        [line, ...properties].join(`\n${indent}`),
-      );
-    write(`${name}.yaml`, text);
+    write(`${name}.yaml`, applicationWith(manifest, properties));
   }
 
   const settle = (app: string) => awaitRollout(cluster, progress, app);
@@ -142,8 +134,8 @@ extendedSuite("the chart with client keys in the layout of Strimzi's Secrets", f
   after(() => cluster?.stop());
 
   it('installs the chart, and runs an application in each mode', async () => {
-    const [keys = '', strimzi = ''] = chartValues();
-    write('keys.yaml', keys);
+    const [keys = '', strimzi = ''] = readmeBlocks('A certificate for each application');
+    write('keys.yaml', keys.replaceAll('billing', 'payments'));
     write('strimzi.yaml', strimzi);
     const install = commandsOf('deployment', 'helm install')
       .replaceAll(':9092', ':9093')

@@ -19,6 +19,7 @@ data:
     transaction.state.log.replication.factor=1
     transaction.state.log.min.isr=1
     transaction.state.log.num.partitions=4
+    BROKER_SETTINGS
 ---
 apiVersion: v1
 kind: Pod

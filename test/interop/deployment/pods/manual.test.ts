@@ -87,9 +87,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   }
 
   it('takes a backup', async () => {
-    const token = `kubectl get secret headgate-admin -o 'jsonpath={.data.admin-token}' | base64 -d`;
-    const backup = commandsOf('recovery', 'port-forward');
-    await cluster.shell(`export HEADGATE_ADMIN_TOKEN=$(${token})\n${backup}`);
+    await follow('recovery', 'port-forward');
     await cluster.shell('headgate store verify headgate.backup');
     expect(readFileSync(join(cluster.folder, 'headgate.backup')).length).to.be.above(1_000);
   });

@@ -41,6 +41,15 @@ export function commandsOf(page: string, text: string): string {
   return matches.join('');
 }
 
+/** Returns an example application's manifest with these properties, and with the broker's TLS port. */
+export function applicationWith(manifest: string, properties: readonly string[]): string {
+  return readFileSync(join(projectRoot, 'docs/examples/deployment', manifest), 'utf8')
+    .replaceAll(/(broker.):9092/g, '$1:9093')
+    .replace(/^( +)application\.id=.*/m, (line, indent) =>
+      [line, ...properties].join(`\n${indent}`),
+    );
+}
+
 /** Evicts an application's first pod, as `kubectl drain` would. */
 export async function evictPod(cluster: Cluster, app: string): Promise<void> {
   const name = (await cluster.pods(app))[0]?.name;
@@ -49,15 +58,16 @@ export async function evictPod(cluster: Cluster, app: string): Promise<void> {
   await cluster.shell(`kubectl create --raw ${path} -f - <<<'${body}'`);
 }
 
-/** Waits until a Deployment has three ready pods, and no other. */
+/** Waits until a Deployment has this number of ready pods, and no other. */
 export async function awaitRollout(
   cluster: Cluster,
   progress: Progress,
   app: string,
+  replicas = 3,
 ): Promise<void> {
   await cluster.shell(`kubectl rollout status deployment/${app}`);
-  const hasThree = async () => (await cluster.pods(app)).length === 3;
-  await waitFor(`the old pods of ${app} to stop`, hasThree, progress.waiting(app));
+  const hasNoOther = async () => (await cluster.pods(app)).length === replicas;
+  await waitFor(`the old pods of ${app} to stop`, hasNoOther, progress.waiting(app));
 }
 
 export function requireCluster(test: Mocha.Context): void {
@@ -69,7 +79,7 @@ export function requireCluster(test: Mocha.Context): void {
   test.skip();
 }
 
-/** Starts the cluster, a broker, and the traffic of these applications. */
+/** Starts the cluster, a broker, and the traffic of these applications. The settings override those of kafka.yaml. */
 export async function startWithBroker(
   cluster: Cluster,
   progress: Progress,
@@ -83,7 +93,7 @@ export async function startWithBroker(
   writeFileSync(join(cluster.folder, 'broker.pem'), broker.key + broker.cert);
   const manifest = readFileSync(join(PODS_FOLDER, 'kafka.yaml'), 'utf8')
     .replace('APPLICATIONS', applications.join(', '))
-    .replace('node.id=1', (line) => [line, ...brokerSettings].join('\n    '));
+    .replace('BROKER_SETTINGS', () => brokerSettings.join('\n    '));
   writeFileSync(join(cluster.folder, 'kafka.yaml'), manifest);
   await cluster.shell(`
     kubectl label namespace default pod-security.kubernetes.io/enforce=restricted

@@ -61,6 +61,23 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 {{- end -}}
 
+{{/* Is not empty if every client must authenticate. Headgate then requires a token on both HTTP ports. */}}
+{{- define "headgate.authenticatesClients" -}}
+{{- if or .Values.sasl.mechanism (eq .Values.tls.clientAuth "required") }}true{{ end -}}
+{{- end -}}
+
+{{/*
+A JSON object with the Secret's name and key for the admin token. The name is empty if there is no token.
+Only admin.tokenSecret also opens the admin port beyond loopback.
+*/}}
+{{- define "headgate.adminTokenSecret" -}}
+{{- if and (not .Values.admin.tokenSecret.name) (include "headgate.authenticatesClients" .) -}}
+  {{- dict "name" .Values.peerSecret.name "key" "admin-token" | toJson -}}
+{{- else -}}
+  {{- toJson .Values.admin.tokenSecret -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Takes the root context and a node id. */}}
 {{- define "headgate.brokerPort" -}}
 {{- $values := (first .).Values -}}

@@ -1,6 +1,7 @@
 {{- include "headgate.restoreSections" . -}}
 {{- $settings := include "headgate.plainSettings" . | fromJson }}
 {{- $mounted := include "headgate.mountedSettings" . | fromJson }}
+{{- $adminToken := include "headgate.adminTokenSecret" . | fromJson }}
 {{- $securityContext := dict
   "runAsNonRoot" true "readOnlyRootFilesystem" true "allowPrivilegeEscalation" false
   "capabilities" (dict "drop" (list "ALL")) "seccompProfile" (dict "type" "RuntimeDefault")
@@ -74,8 +75,8 @@ spec:
           {{- with .Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
-          {{- if .Values.admin.tokenSecret.name }}
-          # An empty variable would turn the token off, whereas a reference to one is an error.
+          {{- if $adminToken.name }}
+          # A reference to an empty variable is an error, even if image.tag names an earlier release.
           args: [serve, --set, "admin.token=${env:HEADGATE_ADMIN_TOKEN}"]
           {{- end }}
           env:
@@ -86,7 +87,7 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: status.podIP }
             {{- /* The admin token is not mounted, because commands under `kubectl exec` read it from this variable. */}}
-            {{- range $variable, $secret := dict "HEADGATE_HA_PEER_SECRET" .Values.peerSecret "HEADGATE_ADMIN_TOKEN" .Values.admin.tokenSecret "HEADGATE_ADMIN_READ_TOKEN" .Values.admin.readTokenSecret }}
+            {{- range $variable, $secret := dict "HEADGATE_HA_PEER_SECRET" .Values.peerSecret "HEADGATE_ADMIN_TOKEN" $adminToken "HEADGATE_ADMIN_READ_TOKEN" .Values.admin.readTokenSecret }}
             {{- if $secret.name }}
             - name: {{ $variable }}
               valueFrom:

@@ -14,4 +14,9 @@ spec:
       {{- include "headgate.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: metrics
+      {{- if include "headgate.authenticatesClients" . }}
+      authorization:
+        type: Bearer
+        credentials: { name: {{ quote .Values.admin.readTokenSecret.name }}, key: {{ quote .Values.admin.readTokenSecret.key }} }
+      {{- end }}
 {{- end }}

@@ -12,6 +12,10 @@ metadata:
 spec:
   {{- if eq ((.Values.service).type | default "") "LoadBalancer" }}
   type: LoadBalancer
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   {{- end }}
   selector:
     {{- include "headgate.selector" . | nindent 4 }}

@@ -101,7 +101,7 @@ settings has {{ $name }}={{ quote $text }}; expected 0.0.0.0 or ::, so that the 
   `^ssl\.` (list "tls.secretName" $v.tls.secretName)
   `^upstream\.ssl\.` (list "brokers.tls.enabled" $v.brokers.tls.enabled)
   `^(upstream\.)?sasl\.` (list "sasl.mechanism" $v.sasl.mechanism)
-  `^admin\..*\.token$` (list "admin.tokenSecret.name" $v.admin.tokenSecret.name)
+  `^admin\..*\.token$` (list "admin.tokenSecret.name" (include "headgate.adminTokenSecret" . | fromJson).name)
 }}
 {{- range $name, $text := $all }}
 {{- if and (regexMatch $pattern $name) (not (last $feature)) }}
@@ -115,6 +115,9 @@ tls.clientAuth and tls.clientCaSecret.name must be set together.
 {{- end }}
 {{- if ne (hasKey $all "admin.ssl.certificate.location") (hasKey $all "admin.ssl.key.location") }}
 secretSettings must have both admin.ssl.certificate.location and admin.ssl.key.location, or neither.
+{{- end }}
+{{- if and $v.brokers.tls.enabled (not $v.tls.secretName) (ne (get $all "gateway.allow.plaintext.clients" | lower) "true") }}
+brokers.tls.enabled is true, but clients would send their passwords and records to Headgate without TLS. Set tls.secretName, or, if a service mesh encrypts these connections, gateway.allow.plaintext.clients=true in settings.
 {{- end }}
 {{- $hasKeyStore := hasKey $all "upstream.ssl.keystore.location" }}
 {{- if and $hasKeyStore $v.brokers.tls.clientSecretName }}
@@ -152,12 +155,43 @@ sasl.mechanism OAUTHBEARER needs the setting upstream.sasl.oauthbearer.{{ . }}.
 {{- else if and $v.sasl.mechanism (not (and $v.sasl.username $v.sasl.passwordSecret.name)) }}
 sasl.mechanism {{ $v.sasl.mechanism }} needs sasl.username and sasl.passwordSecret.name.
 {{- end }}
+{{- end }}
 
+{{- define "headgate.tokenProblems" }}
+{{- $v := .Values }}
+{{- $adminToken := include "headgate.adminTokenSecret" . | fromJson }}
 {{- with $v.admin.readTokenSecret }}
-{{- if and .name (not $v.admin.tokenSecret.name) }}
+{{- if and .name (not $adminToken.name) }}
 admin.readTokenSecret needs admin.tokenSecret.name.
-{{- else if and .name (has . (list $v.admin.tokenSecret $v.peerSecret)) }}
-admin.readTokenSecret must differ from admin.tokenSecret and peerSecret, which allow changes.
+{{- else if and .name (has . (list $adminToken $v.peerSecret)) }}
+admin.readTokenSecret must differ from the admin token and peerSecret, which allow changes. Name a key with a random token of its own.
+{{- end }}
+{{- end }}
+{{- if include "headgate.authenticatesClients" . }}
+{{- if and $v.monitoring.podMonitor.enabled (not $v.admin.readTokenSecret.name) }}
+monitoring.podMonitor needs admin.readTokenSecret.name, because the metrics require a token when clients authenticate. Create that Secret with a token from "openssl rand -hex 32" in the key {{ $v.admin.readTokenSecret.key }}.
+{{- end }}
+{{- if $v.monitoring.scrapeAnnotations }}
+monitoring.scrapeAnnotations cannot give Prometheus the token that the metrics require when clients authenticate. Set it to false and set admin.readTokenSecret.name. Then use monitoring.podMonitor, or a scrape job named "headgate" that sends that token.
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "headgate.serviceProblems" }}
+{{- $service := .Values.service | default dict }}
+{{- if eq ($service.type | default "") "LoadBalancer" }}
+{{- if not (get .Values.settings "advertised.host") }}
+service.type LoadBalancer needs advertised.host in settings: the name by which all clients reach the load balancer.
+{{- end }}
+{{- if not (or $service.loadBalancerSourceRanges (include "headgate.authenticatesClients" .)) }}
+service.type LoadBalancer is public on most clouds, and clients do not authenticate. Set sasl.mechanism or tls.clientAuth=required, or list the clients' networks in service.loadBalancerSourceRanges.
+{{- end }}
+{{- else if $service.loadBalancerSourceRanges }}
+service.loadBalancerSourceRanges restricts only a load balancer. Remove it, or set service.type=LoadBalancer.
+{{- end }}
+{{- range $service.loadBalancerSourceRanges }}
+{{- if not (regexMatch `^([0-9]{1,3}(\.[0-9]{1,3}){3}|[0-9a-fA-F]*:[0-9a-fA-F:.]+)/[0-9]{1,3}$` .) }}
+service.loadBalancerSourceRanges has the entry {{ quote . }}; expected one network, such as 10.0.0.0/8, in each entry.
 {{- end }}
 {{- end }}
 {{- end }}
@@ -173,9 +207,6 @@ admin.readTokenSecret must differ from admin.tokenSecret and peerSecret, which a
 {{- end }}
 {{- if and ($v.serviceAccount).annotations (not $v.serviceAccount.create) }}
 serviceAccount.annotations needs serviceAccount.create=true.
-{{- end }}
-{{- if and (eq (($v.service).type | default "") "LoadBalancer") (not (get $v.settings "advertised.host")) }}
-service.type LoadBalancer needs advertised.host in settings: the name by which all clients reach the load balancer.
 {{- end }}
 
 {{- range $v.extraEnv }}
@@ -235,7 +266,7 @@ brokers.firstNodeId would change, which a rolling update cannot do. {{ $remedy }
 
 {{- include "headgate.restoreSections" . -}}
 {{- $problems := "" }}
-{{- range list "basic" "port" "setting" "security" "pod" "rollout" }}
+{{- range list "basic" "port" "setting" "security" "token" "service" "pod" "rollout" }}
 {{- $problems = print $problems (include (printf "headgate.%sProblems" .) $) }}
 {{- end }}
 {{- with $problems }}
