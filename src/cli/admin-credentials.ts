@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { ADMIN_CA_VARIABLE, environmentKey } from '../config/entries.ts';
 import { decodeText, decodeWholeText } from '../lib/decode-text.ts';
 import { describeFileError } from '../lib/file-errors.ts';
+import { readBounded } from '../lib/read-bounded.ts';
 import { Secret } from '../lib/secret.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from './command-io.ts';
 import type { AdminEndpoint } from './fetch-admin.ts';
@@ -41,12 +41,12 @@ export function withCredentials(
   flags: CredentialFlags,
   environment: CommandIo['environment'],
 ): AdminEndpoint {
-  const { adminTokenFile, adminCa = environment[ADMIN_CA_VARIABLE] } = flags;
+  const { adminTokenFile, adminCa = environment[ADMIN_CA_VARIABLE] || undefined } = flags;
   const token = readAdminToken(adminTokenFile, environment);
   return {
     ...admin,
     ...(token !== undefined && { token }),
-    ...(adminCa && { tls: { ca: read(adminCa, '--admin-ca', decodeText) } }),
+    ...(adminCa !== undefined && { tls: { ca: read(adminCa, '--admin-ca', decodeText) } }),
   };
 }
 
@@ -76,7 +76,7 @@ export function readAdminToken(
 /** The error omits the path, in case the token itself was given in its place. */
 function read(path: string, flag: string, decode: (bytes: Buffer) => string): string {
   try {
-    return decode(readFileSync(path));
+    return decode(readBounded(path));
   } catch (error) {
     throw new CommandError(`Cannot read the file given by ${flag}: ${describeFileError(error)}`, {
       exitCode: EXIT_USAGE,

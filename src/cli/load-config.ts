@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
 import type { Config } from '../config/config.ts';
 import { ConfigError, type ConfigIssue, resolveConfig } from '../config/resolve.ts';
 import { decodeText } from '../lib/decode-text.ts';
 import { describeFileError } from '../lib/file-errors.ts';
+import { readBounded } from '../lib/read-bounded.ts';
 import type { CommandIo } from './command-io.ts';
 
 /** The unparsed configuration flags of `serve` and `config`. */
@@ -31,6 +31,14 @@ export function loadConfig(
 ): { readonly config: Config; readonly warnings: readonly string[] } {
   const issues: ConfigIssue[] = [];
   const properties = readProperties(flags.config, issues);
+  // This is usually an unset shell variable, and would mean connections without TLS and SASL.
+  if (flags.upstreamConfig?.trim() === '')
+    issues.push({
+      key: '--upstream-config',
+      location: 'command line',
+      actual: '',
+      expected: 'a file path',
+    });
   const input = {
     flags: [...parseSetFlags(flags.set ?? [], issues), ...dedicatedFlags(flags)],
     environment: io.environment,
@@ -50,7 +58,7 @@ export function loadConfig(
 function readProperties(file: string | undefined, issues: ConfigIssue[]) {
   if (file === undefined) return undefined;
   try {
-    const bytes = readFileSync(file);
+    const bytes = readBounded(file);
     return { file, text: decodeText(bytes), bytes };
   } catch (error) {
     issues.push({

@@ -11,6 +11,18 @@ export const CLIENT_PROPERTIES = Object.keys(clientSettings).map((name) =>
   name.slice(UPSTREAM_PREFIX.length),
 );
 
+/**
+ * A file with one of these properties is a client's. Besides those that Headgate reads, they are the
+ * ones with which a file for a cluster without security can be complete.
+ */
+const KNOWN_PROPERTIES = new Set([
+  ...CLIENT_PROPERTIES,
+  ...`bootstrap.servers application.id client.id group.id client.dns.lookup acks retries retry.backoff.ms
+    request.timeout.ms default.api.timeout.ms connections.max.idle.ms metadata.max.age.ms`.split(
+    /\s+/,
+  ),
+]);
+
 /** Properties that tune the Java implementation and do not affect what is trusted or presented. */
 const JAVA_TUNING =
   /^(ssl\.(protocol|provider|(key|trust)manager\.algorithm|secure\.random\.implementation)$|sasl\.(kerberos|login\.(refresh|retry|connect|read))\.|sasl\.oauthbearer\.\w+\.claim\.name$)/;
@@ -28,7 +40,7 @@ export function readClientFile(
   issues: ConfigIssue[],
 ): readonly Entry[] {
   try {
-    return fileEntries(file, decodeText(read(file))).map((entry) => {
+    const entries = fileEntries(file, decodeText(read(file))).map((entry): Entry => {
       // Unknown keys are ignored. An invalid byte, such as a no-break space in ISO-8859-1, must not
       // make `security.protocol` unknown, so the key is matched without it and is then rejected.
       const key = withoutInvalidBytes(entry.key);
@@ -37,6 +49,12 @@ export function readClientFile(
         throw new PropertiesError(entry.property.line, PROPERTY_NOT_UTF8);
       return { ...entry, key, name: UPSTREAM_PREFIX + key, source: 'upstream.config' };
     });
+    // Any text parses as properties, so a wrong file would otherwise mean PLAINTEXT.
+    if (entries.length > 0 && !entries.some(({ key }) => KNOWN_PROPERTIES.has(key)))
+      throw new Error(
+        'it has no known client property, such as bootstrap.servers or security.protocol. Check that it is the right file',
+      );
+    return entries;
   } catch (error) {
     const location = error instanceof PropertiesError ? `line ${error.line}` : option;
     issues.push({

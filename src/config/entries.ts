@@ -12,6 +12,8 @@ export type Entry = {
   readonly text: string;
   readonly source: ConfigSource;
   readonly location: string;
+  /** The path of the entry's file, if it comes from one. */
+  readonly file?: string;
   /** How the entry was written, if it comes from a file. */
   readonly property?: Property;
 };
@@ -27,6 +29,7 @@ export function fileEntries(file: string, text: string): readonly Required<Entry
     text: property.value,
     source: 'file',
     location: `${file}, line ${property.line}`,
+    file,
     property,
   }));
 }

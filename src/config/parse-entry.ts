@@ -1,7 +1,9 @@
 import { hasInvalidBytes } from '../lib/decode-text.ts';
+import { Secret } from '../lib/secret.ts';
 import { ConfigProviderError } from './config-providers.ts';
 import { type SettingName, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
+import { ownSecretProblem } from './own-secrets.ts';
 import { PROPERTY_NOT_UTF8 } from './properties.ts';
 import type { ConfigIssue } from './resolve.ts';
 import { containsSecret } from './secrets.ts';
@@ -47,7 +49,6 @@ export function parseWithReferences(
   issues: ConfigIssue[],
 ): ParsedEntry {
   if (reportInvalidBytes(entry, issues)) return { ...entry, parsed: undefined };
-  const { parse, allowed } = settingsByName[name];
   const origin = { key: entry.key, location: entry.location, actual: null };
   try {
     const text = expand(entry.text).trim();
@@ -56,9 +57,11 @@ export function parseWithReferences(
       throw new ConfigProviderError('the value that it refers to is empty');
     }
     if (!isSecret(name)) return parseEntry({ ...entry, text }, name, issues);
-    const parsed = parse(text);
-    if (parsed === undefined) issues.push({ ...origin, expected: allowed });
-    return { ...entry, parsed };
+    const reason = ownSecretProblem(name, text, entry.file);
+    if (reason === undefined) return { ...entry, parsed: settingsByName[name].parse(text) };
+    issues.push({ ...origin, reason });
+    // The value is kept, so that other checks do not also report the secret as missing.
+    return { ...entry, parsed: { value: new Secret(text) } };
   } catch (error) {
     if (!(error instanceof ConfigProviderError)) throw error;
     issues.push({ ...origin, reason: error.message });

@@ -28,6 +28,8 @@ export type Property = {
   readonly raw: string;
   /** Whether the entry spans several lines. */
   readonly isContinued: boolean;
+  /** The previous entry with the same key, which has no effect. */
+  readonly replaces: Property | undefined;
 };
 
 /**
@@ -50,11 +52,13 @@ export function parseProperties(text: string): ReadonlyMap<string, Property> {
     const raw = key + separator + value;
     if (raw === '') continue;
     const isContinued = node.endingLineNumber > line;
-    entries.set(decodeEscapes(key, line), {
+    const name = decodeEscapes(key, line);
+    entries.set(name, {
       value: decodeEscapes(value, line),
       line,
       raw,
       isContinued,
+      replaces: entries.get(name),
     });
   }
   return entries;

@@ -8,6 +8,7 @@ import { createClientSecurity } from '../security/client/create-security.ts';
 import { PropertyError } from '../security/client/errors.ts';
 import { reloadingSecurity } from '../security/client/reloading-security.ts';
 import type { ReadFile } from '../security/reloading-files.ts';
+import { clearedSettingIssues } from './cleared-settings.ts';
 import { clientFileWarnings } from './client-file.ts';
 import { ConfigError, type ConfigIssue } from './config-error.ts';
 import type { Entry } from './entries.ts';
@@ -61,6 +62,7 @@ function resolveInput(
   for (const [name, entry] of new Map(entries.map((entry) => [entry.name, entry]))) {
     if (isClientSetting(name)) parsed.set(name, parseWithReferences(entry, name, expand, issues));
   }
+  issues.push(...clearedSettingIssues(entries.filter(({ name }) => isClientSetting(name))));
   const isValid = [...parsed.values()].every((entry) => entry.parsed !== undefined);
   const security = isValid ? load(parsed, nameOf, readFile, issues) : PLAINTEXT;
   const warnings = [...clientFileWarnings(entries)];

@@ -1,6 +1,7 @@
-import { readFileSync } from 'node:fs';
 import type { Profile } from '../../machines/model/profile.ts';
+import { readBounded } from '../lib/read-bounded.ts';
 import { type ReadFile, readOnce } from '../security/reloading-files.ts';
+import { clearedSettingIssues } from './cleared-settings.ts';
 import { buildConfig, type Config } from './config.ts';
 import { ConfigError, type ConfigIssue } from './config-error.ts';
 import { expandReferences } from './config-providers.ts';
@@ -36,6 +37,9 @@ import { describeUnknownSetting, ignoredSettingWarnings } from './unused-setting
 import { resolveUpstreamSecurity } from './upstream-security.ts';
 
 export { ConfigError, type ConfigIssue, formatIssue } from './config-error.ts';
+
+/** Every line of a log is an unknown setting, and searching for a similar name takes time. */
+const ISSUES_MAX = 200;
 
 export type ConfigInput = {
   /** Command-line values by setting name. If a name is repeated, the last value wins. */
@@ -75,12 +79,20 @@ export function resolveConfig(input: ConfigInput): {
   const readFile = readOnce(startupFiles);
   // Later sources override earlier ones. Overridden values are validated too, so that removing an
   // override cannot reveal an error.
-  for (const entry of [...fromFile, ...overrides]) {
-    if (isClientSetting(entry.name)) continue;
+  const serverEntries = [...fromFile, ...overrides].filter(({ name }) => !isClientSetting(name));
+  for (const entry of serverEntries) {
+    if (issues.length >= ISSUES_MAX) {
+      const reason = `stopped after ${ISSUES_MAX} errors. Check that it is the right file.`;
+      throw new ConfigError([
+        ...issues,
+        { key: 'Too many errors', location: entry.location, actual: null, reason },
+      ]);
+    }
     if (isSettingName(entry.name)) entries.set(entry.name, parseEntry(entry, entry.name, issues));
     else if (isIgnoredSetting(entry.name)) ignored.set(entry.name, entry);
     else issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
   }
+  issues.push(...clearedSettingIssues(serverEntries));
   const expandWith = (read: ReadFile) => (text: string) =>
     expandReferences(text, secretVariables, (name) => ignored.get(name)?.text, read);
   for (const [name, entry] of entries) {
@@ -113,7 +125,7 @@ export function resolveConfig(input: ConfigInput): {
       file,
       overrides,
       expandWith,
-      readAtStartup: (path) => startupFiles.get(path) ?? readFileSync(path),
+      readAtStartup: (path) => startupFiles.get(path) ?? readBounded(path),
     }),
   });
   const problem = opensPorts ? gatewayProblem(config) : undefined;

@@ -113,12 +113,26 @@ export function parseProblemFile(json: string): ProblemFile {
   let value: unknown;
   try {
     value = JSON.parse(json.replace(BYTE_ORDER_MARK, ''));
-  } catch (cause) {
-    // The parser's message quotes the input, which may contain line breaks.
-    const reason = String(cause).replaceAll(/\s+/g, ' ');
-    throw new ProblemFileError(`The input is not JSON: ${reason}`, { cause });
+  } catch (error) {
+    throw new ProblemFileError(
+      `The input is not JSON: ${describeSyntaxError(String(error), json)}`,
+    );
   }
+  // The validator would quote the value, and a token can be a valid number or string.
+  if (typeof value !== 'object')
+    throw new ProblemFileError(`The input is a ${typeof value}, expected an object`);
   return readProblemFile(value);
+}
+
+/**
+ * For some errors, the parser quotes the surrounding input instead of giving a position. The input
+ * may be a secret's file that was named by mistake, so the excerpt is replaced by its line number.
+ */
+function describeSyntaxError(message: string, json: string): string {
+  const excerpt = /(?:: |, |\.\.\.)"(.*)"(?:\.\.\.)? is not valid JSON$/s.exec(message)?.[1];
+  if (excerpt === undefined) return message;
+  const middle = json.indexOf(excerpt) + excerpt.length / 2;
+  return `unexpected text near line ${json.slice(0, middle).split('\n').length}`;
 }
 
 /** Like {@link parseProblemFile}, for JSON that has already been parsed. */

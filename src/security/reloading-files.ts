@@ -1,17 +1,18 @@
-import { readFileSync, type Stats, statSync } from 'node:fs';
+import { type Stats, statSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, Log } from '../../actors/ports.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { decodeText } from '../lib/decode-text.ts';
 import { describeFileError } from '../lib/file-errors.ts';
+import { checkSize, readBounded } from '../lib/read-bounded.ts';
 
 /** A certificate, key, users or ACL file cannot be used. The message is one line, without secrets. */
 export class SecurityFileError extends Error {
   override readonly name = 'SecurityFileError';
 }
 
-/** Returns a file's contents, or throws the error of the file system. */
+/** Returns a file's contents, or throws if the file is unreadable or too large. */
 export type ReadFile = (path: string) => Buffer;
 
 export type FileSource<T> = {
@@ -68,7 +69,7 @@ export class ReloadingFiles<T> {
   static async open<T>(
     source: FileSource<T>,
     dependencies: ReloadDependencies,
-    read: ReadFile = readFileSync,
+    read: ReadFile = readBounded,
   ): Promise<ReloadingFiles<T>> {
     try {
       const listing = await source.list?.();
@@ -82,7 +83,7 @@ export class ReloadingFiles<T> {
   }
 
   /** @param read Supplies the files of the first load. */
-  constructor(source: FileSource<T>, read: ReadFile = readFileSync) {
+  constructor(source: FileSource<T>, read: ReadFile = readBounded) {
     this.#source = source;
     this.#value = this.#parse(read, undefined);
   }
@@ -165,7 +166,7 @@ export class ReloadingFiles<T> {
     const previous = this.#value;
     try {
       this.#value = this.#parse((path) => {
-        const content = contents.get(path) ?? readFileSync(path);
+        const content = contents.get(path) ?? readBounded(path);
         if (typeof content === 'string') throw new Error(content);
         return content;
       }, previous);
@@ -205,7 +206,7 @@ export class ReloadingFiles<T> {
 /** Returns a reader that opens each file only once, so that all its callers see the same contents. */
 export function readOnce(contents = new Map<string, Buffer>()): ReadFile {
   return (path) => {
-    const bytes = contents.get(path) ?? readFileSync(path);
+    const bytes = contents.get(path) ?? readBounded(path);
     contents.set(path, bytes);
     return bytes;
   };
@@ -224,7 +225,9 @@ async function readAgain(
 ): Promise<FileContent> {
   try {
     if (list !== undefined) return [path, await list()];
-    return [path, isStream(await stat(path)) ? known : await readFile(path)];
+    const stats = await stat(path);
+    checkSize(stats.size);
+    return [path, isStream(stats) ? known : await readFile(path)];
   } catch (error) {
     return [path, describeFileError(error)];
   }
@@ -232,7 +235,7 @@ async function readAgain(
 
 function readAgainSync([path, known]: FileContent): FileContent {
   try {
-    return [path, isStream(statSync(path)) ? known : readFileSync(path)];
+    return [path, isStream(statSync(path)) ? known : readBounded(path)];
   } catch (error) {
     return [path, describeFileError(error)];
   }

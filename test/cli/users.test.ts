@@ -88,7 +88,7 @@ describe('headgate users', () => {
       [['add', 'a\nb'], 'secret', 'Invalid user name'],
       [['add', 'carol'], '\n', 'not empty'],
       [['add', 'carol'], 'secret\nsecret', 'one line'],
-      [['add', 'carol'], 'secret'.repeat(1_000), 'longer than'],
+      [['add', 'carol'], 'secret'.repeat(1_000), 'exceeds the limit of 4096 bytes'],
       [['add', 'carol', 'secret'], '', 'too many arguments'],
       [['add', 'carol', '--password=secret'], '', 'unknown option'],
       [['add', 'carol', '--password-file', join(folder, 'secret')], '', 'no such file'],

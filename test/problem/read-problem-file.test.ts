@@ -202,6 +202,19 @@ describe('parseProblemFile()', () => {
     );
   });
 
+  it("does not quote a secret's file that was named by mistake", () => {
+    const token = 'fedcba9876543210'.repeat(4);
+    for (const [text, message] of [
+      [token, 'is not JSON: unexpected text near line 1'],
+      ['hunter2\n', 'is not JSON: unexpected text near line 1'],
+      ['undefined', 'is not JSON: unexpected text near line 1'],
+      [`{\n"a": 1,\n"a-long-name": ${token}\n}`, 'is not JSON: unexpected text near line 3'],
+      [`"${token}"`, 'is a string, expected an object'],
+      ['1234567890123456', 'is a number, expected an object'],
+    ] as const)
+      expect(errorMessageOf(() => parseProblemFile(text))).to.equal(`The input ${message}`);
+  });
+
   it('ignores a byte order mark', () => {
     const file = { cell: 'c', topology: [], members: [] };
     expect(parseProblemFile(`\uFEFF${JSON.stringify(file)}`)).to.deep.equal(file);

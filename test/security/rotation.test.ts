@@ -8,6 +8,7 @@ import { expect } from 'chai';
 import { aclFile } from '../../src/app/listener-security.ts';
 import { adminTokenFiles } from '../../src/config/admin-token-files.ts';
 import { resolveConfig } from '../../src/config/resolve.ts';
+import { FILE_BYTES_MAX } from '../../src/lib/read-bounded.ts';
 import type { ClientSecurity } from '../../src/security/client/client-security.ts';
 import { ReloadingFiles } from '../../src/security/reloading-files.ts';
 import { openTlsContext } from '../../src/server/security/listener/tls-context.ts';
@@ -255,6 +256,10 @@ describe('secrets that come from files', () => {
       'its file is emptied': () => write('token', '\n'),
       'its file is removed': () => rmSync(path('token')),
       'its file is cut short': () => write('token', SECOND.slice(0, 15)),
+      'it becomes an unexpanded reference': () => write('token', `\${HEADGATE_ADMIN_TOKEN}\n`),
+      'it becomes a path': () => write('server', `admin.token=${path('token')}`),
+      'its file grows past the limit': () => write('token', 'a'.repeat(FILE_BYTES_MAX + 1)),
+      'a repeated key clears it': () => write('server', `admin.token=${FIRST}\nadmin.token=`),
       'it has a space': () => write('token', `${SECOND} x`),
       'the properties file is emptied': () => write('server', ''),
       'the setting is emptied': () => write('server', 'admin.token='),

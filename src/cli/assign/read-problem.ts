@@ -1,9 +1,9 @@
-import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { decodeWholeText } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
 import type { HostPort } from '../../lib/host-port.ts';
+import { collectBounded, readBounded } from '../../lib/read-bounded.ts';
 import type { ProblemFile } from '../../problem/problem-file.ts';
 import {
   PROBLEM_BYTES_MAX,
@@ -33,46 +33,15 @@ export async function readProblem(
   const { file } = source;
   const isStdin = file === STANDARD_INPUT;
   try {
-    return parseProblemFile(isStdin ? await readInput(io) : readFile(file));
+    const bytes = isStdin
+      ? await collectBounded(io.input(), PROBLEM_BYTES_MAX)
+      : readBounded(file, PROBLEM_BYTES_MAX);
+    return parseProblemFile(decodeProblem(bytes));
   } catch (error) {
     throw new CommandError(
       `Cannot read ${isStdin ? 'standard input' : file}: ${describeFileError(error)}`,
     );
   }
-}
-
-function readFile(file: string): string {
-  const { size } = statSync(file);
-  if (size > PROBLEM_BYTES_MAX) {
-    throw new ProblemFileError(
-      `The file size of ${size} bytes exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`,
-    );
-  }
-  return decodeProblem(readBounded(file));
-}
-
-const CHUNK_BYTES = 1 << 20;
-
-/** Enforces the size limit while reading, because pipes and devices do not report a size. */
-function readBounded(file: string): Buffer {
-  const chunks: Buffer[] = [];
-  const descriptor = openSync(file, 'r');
-  try {
-    for (let size = 0; ;) {
-      const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-      const length = readSync(descriptor, chunk);
-      if (length === 0) return Buffer.concat(chunks);
-      size += length;
-      if (size > PROBLEM_BYTES_MAX) throw sizeLimitError();
-      chunks.push(chunk.subarray(0, length));
-    }
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
-function sizeLimitError(): ProblemFileError {
-  return new ProblemFileError(`The input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes`);
 }
 
 const GZIP_MAGIC = Buffer.of(0x1f, 0x8b);
@@ -93,17 +62,6 @@ function decompress(bytes: Buffer): Buffer {
       : errorMessage(cause);
     throw new ProblemFileError(`gzip decompression failed: ${reason}`);
   }
-}
-
-async function readInput(io: Pick<CommandIo, 'input'>): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of io.input()) {
-    size += chunk.length;
-    if (size > PROBLEM_BYTES_MAX) throw sizeLimitError();
-    chunks.push(chunk);
-  }
-  return decodeProblem(Buffer.concat(chunks));
 }
 
 async function fetchProblem({

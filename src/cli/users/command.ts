@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 import type { Command } from 'commander';
 import { decodeText, decodeWholeText } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
+import { readBounded } from '../../lib/read-bounded.ts';
 import { LINE_BREAK } from '../../server/security/standalone/for-each-line.ts';
 import {
   createUserLine,
@@ -103,7 +103,7 @@ async function editUsers(
 
 function readUsers(file: string): Users {
   try {
-    return parseUsers(decodeText(readFileSync(file)));
+    return parseUsers(decodeText(readBounded(file)));
   } catch (error) {
     throw new CommandError(`Cannot read ${file}: ${describeFileError(error)}`);
   }

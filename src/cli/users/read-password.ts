@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { decodeWholeText } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
+import { collectBounded } from '../../lib/read-bounded.ts';
 import { CommandError, type CommandIo, EXIT_USAGE } from '../command-io.ts';
 
 const PASSWORD_BYTES_MAX = 4_096;
@@ -31,12 +32,7 @@ async function promptTwice(prompt: NonNullable<CommandIo['promptPassword']>): Pr
 /** Removes only the final line break, because spaces may be part of the password. */
 async function readLine(source: AsyncIterable<Uint8Array>, name: string): Promise<string> {
   try {
-    let bytes = Buffer.alloc(0);
-    for await (const chunk of source) {
-      bytes = Buffer.concat([bytes, chunk]);
-      if (bytes.length > PASSWORD_BYTES_MAX)
-        throw new Error(`it is longer than ${PASSWORD_BYTES_MAX} bytes`);
-    }
+    const bytes = await collectBounded(source, PASSWORD_BYTES_MAX);
     return decodeWholeText(bytes).replace(/\r?\n$/, '');
   } catch (error) {
     throw new CommandError(`Cannot read the password from ${name}: ${describeFileError(error)}`, {

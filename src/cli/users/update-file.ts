@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
-import { open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { FILE_BYTES_MAX, readBounded } from '../../lib/read-bounded.ts';
 
 const OWNER_ONLY = 0o600;
 
@@ -16,7 +17,12 @@ export async function updateFile(path: string, update: (bytes: Buffer) => Buffer
   });
   try {
     const existing = existsSync(target) ? await stat(target) : undefined;
-    await handle.writeFile(update(existing ? await readFile(target) : Buffer.alloc(0)));
+    const bytes = update(existing ? readBounded(target) : Buffer.alloc(0));
+    if (bytes.length > FILE_BYTES_MAX)
+      throw new Error(
+        `it would exceed the limit of ${FILE_BYTES_MAX >> 20} MiB. Remove a user first.`,
+      );
+    await handle.writeFile(bytes);
     if (existing) {
       await handle.chown(existing.uid, existing.gid);
       await handle.chmod(existing.mode);

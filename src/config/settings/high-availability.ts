@@ -26,9 +26,11 @@ export const highAvailabilitySettings = {
   ),
   'ha.peer.secret': secret(
     'The secret with which instances authenticate each other. It is required unless the peer port is on loopback and no port is secured.',
+    { lengthMin: 16 },
   ),
   'ha.peer.previous.secret': secret(
     'A second secret that is accepted while ha.peer.secret is rotated.',
+    { lengthMin: 16 },
   ),
   'ha.session.timeout.ms': int(
     10_000,

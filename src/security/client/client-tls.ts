@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import {
   createSecureContext,
   getCiphers,
@@ -7,6 +6,7 @@ import {
 } from 'node:tls';
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
+import { readBounded } from '../../lib/read-bounded.ts';
 import { type Identity, pemOptions, readKeyStore, readTrustStore } from '../keystore/read-store.ts';
 import { KeyStoreError } from '../keystore/store-contents.ts';
 import type { ClientProperties, ClientTls } from './client-security.ts';
@@ -69,7 +69,7 @@ export function createClientTls(properties: ClientProperties): ClientTls {
 }
 
 function loadStore<T>(
-  { get, nameOf, readFile = readFileSync }: ClientProperties,
+  { get, nameOf, readFile = readBounded }: ClientProperties,
   store: typeof KEY_STORE | typeof TRUST_STORE,
   read: (bytes: Buffer, password: string | undefined) => T,
 ): T | undefined {

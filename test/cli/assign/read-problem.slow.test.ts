@@ -40,7 +40,7 @@ describe('headgate assign input', () => {
     writeFileSync(file, ' '.repeat(64 * 1024 * 1024 + 1));
     expect(await runWithFile()).to.deep.equal([
       1,
-      `Cannot read ${file}: The file size of 67108865 bytes exceeds the limit of 67108864 bytes\n`,
+      `Cannot read ${file}: it exceeds the limit of 64 MiB. Check that it is the right file\n`,
     ]);
     await rm(file);
     expect((await runWithFile())[1]).to.equal(`Cannot read ${file}: no such file or directory\n`);
@@ -74,7 +74,7 @@ describe('headgate assign input', () => {
     };
     expect(await runWithStdin(Buffer.alloc(64 * 1024 * 1024), Buffer.alloc(1))).to.deep.equal([
       ...[1, ''],
-      'Cannot read standard input: The input exceeds the limit of 67108864 bytes\n',
+      'Cannot read standard input: it exceeds the limit of 64 MiB. Check that it is the right file\n',
     ]);
     expect((await runWithStdin())[2]).to.match(
       /^Cannot read standard input: The input is not JSON: [^\n]*\n$/,
@@ -85,7 +85,7 @@ describe('headgate assign input', () => {
     if (process.platform !== 'linux') this.skip();
     expect(await io.run('assign', '--problem', '/dev/zero')).to.equal(1);
     expect(io.errors).to.equal(
-      `Cannot read /dev/zero: The input exceeds the limit of ${PROBLEM_BYTES_MAX} bytes\n`,
+      'Cannot read /dev/zero: it exceeds the limit of 64 MiB. Check that it is the right file\n',
     );
   });
 

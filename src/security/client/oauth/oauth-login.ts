@@ -1,10 +1,11 @@
 /** The client side of OAUTHBEARER (RFC 7628, KIP-255 and KIP-768). */
 
-import { readFile } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../../actors/ports.ts';
 import { decodeWholeText } from '../../../lib/decode-text.ts';
 import { describeFileError } from '../../../lib/file-errors.ts';
+import { collectBounded } from '../../../lib/read-bounded.ts';
 import type { ClientProperties, SaslLogin, SaslRoundTrip } from '../client-security.ts';
 import { findSecurityError, PropertyError, SecurityError } from '../errors.ts';
 import { type JaasOptions, optionsWithPrefix } from '../jaas.ts';
@@ -101,7 +102,7 @@ function tokenFile(url: URL, clock: Clock): TokenSource {
 
 async function readTokenFile(url: URL, clock: Clock): Promise<string> {
   const path = fileURLToPath(url);
-  const text = await readFile(path)
+  const text = await collectBounded(createReadStream(path))
     .then(decodeWholeText)
     .catch((error: unknown) => {
       throw new SecurityError(`cannot read the token file ${path}: ${describeFileError(error)}`);

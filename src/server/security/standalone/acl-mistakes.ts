@@ -14,8 +14,10 @@ const ATTRIBUTE = String.raw`[\w.-]+=(?! )(?:\\.|[^,+\\])*(?<![^\\] )`;
 /** A certificate's subject in the format of a principal, without spaces around the separators. */
 const SUBJECT = new RegExp(`^${ATTRIBUTE}(?:[,+]${ATTRIBUTE})*$`, 'su');
 const SECOND_PRINCIPAL = /(?<!\\)[,;] *User:/i;
-/** List separators, wildcards, other kinds of quotation mark, and invisible characters. */
-const UNUSUAL = /[,;*`\p{Pi}\p{Pf}\p{C}]|^'|'$/u;
+const INVISIBLE = /[\p{C}\p{Default_Ignorable_Code_Point}]/u;
+/** List separators, wildcards, other kinds of quotation mark, and the start of a list or a variable. */
+const SYNTAX = /[,;|，；、*`\p{Pi}\p{Pf}]|^['[]|'$|\$(?=[{(])|^\$(?=[A-Z_]+$)/u;
+const UNUSUAL = new RegExp(`${SYNTAX.source}|${INVISIBLE.source}`, 'u');
 
 const NEVER_A_CLIENT = new BlockList();
 NEVER_A_CLIENT.addAddress('0.0.0.0');
@@ -31,7 +33,7 @@ export function checkPrincipal(name: string, isQuoted: boolean): Mistake | undef
     const cause = `"User:${name}" names more than one principal. Write one rule per principal.`;
     return { matchesNothing: !(isQuoted && canBeUser), cause };
   }
-  if (SUBJECT.test(name)) return undefined;
+  if (SUBJECT.test(name)) return checkFreeName('user', name, isQuoted, INVISIBLE);
   if (canBeUser) return checkFreeName('user', name, isQuoted);
   if (name.includes('='))
     return unmatchable(
@@ -47,8 +49,9 @@ export function checkFreeName(
   subject: 'user' | 'group',
   name: string,
   isQuoted: boolean,
+  unusual = UNUSUAL,
 ): Mistake | undefined {
-  const character = isQuoted ? undefined : UNUSUAL.exec(name)?.[0];
+  const character = isQuoted ? undefined : unusual.exec(name)?.[0];
   if (character === undefined) return undefined;
   const cause = `"${name}" is read as the name of one ${subject}, including ${describe(character)}. If that is intended, put the field in straight double quotes.`;
   return { matchesNothing: false, cause };

@@ -2,6 +2,8 @@ import { errorMessage } from '../../../../machines/lib/error-message.ts';
 
 export const LINE_BREAK = /\r\n?|\n/;
 const ERRORS_SHOWN_MAX = 20;
+/** With this many further errors the file is a wrong one, and its rest would only block the server. */
+const ERRORS_OMITTED_MAX = 1_000;
 
 /**
  * Visits every trimmed line with its number, which starts at 1.
@@ -15,12 +17,11 @@ export function forEachLine(text: string, visit: (content: string, line: number)
     try {
       visit(content.trim(), index + 1);
     } catch (error) {
-      if (shown.length === ERRORS_SHOWN_MAX) omitted++;
-      else shown.push(`line ${index + 1}: ${errorMessage(error)}`);
+      if (shown.length < ERRORS_SHOWN_MAX) shown.push(`line ${index + 1}: ${errorMessage(error)}`);
+      else if (++omitted === ERRORS_OMITTED_MAX) break;
     }
   }
   if (shown.length === 0) return;
-  throw new Error(
-    shown.join(' Also ') + (omitted > 0 ? ` Further invalid lines: ${omitted}.` : ''),
-  );
+  const count = omitted === ERRORS_OMITTED_MAX ? `at least ${omitted}` : omitted;
+  throw new Error(shown.join(' Also ') + (omitted > 0 ? ` Further invalid lines: ${count}.` : ''));
 }

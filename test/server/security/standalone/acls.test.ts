@@ -151,16 +151,39 @@ describe('parseAcls()', () => {
     });
   }
 
-  it('only warns about an unusual name that a group or a user can have', () => {
-    for (const rule of [
-      'deny User:a All group literal a,b',
-      'deny User:a All group prefixed “a”',
-      "deny User:a All group literal 'a'",
-      'deny User:a,b All group literal g',
-      'deny User:team-* All group literal g',
-      'deny "User:a,User:b" All group literal g',
-    ])
-      expect(warningsOf(rule).join('\n'), rule).to.match(/^line 1: "[^\n]+$/);
+  const unusualNames = [
+    ...['“orders”', "'orders'", '„orders“', '`orders`', 'orders,payments', 'orders，payments'],
+    ...['orders|payments', '[orders]', 'orders\u200b', 'orders\ufe0f', `\${GROUP}`, '$GROUP'],
+  ];
+  for (const [before, field, after] of [
+    ...unusualNames.map((name) => ['User:a All group literal', name, '']),
+    ['User:a All group prefixed', '“a”', ''],
+    ...['intern,guest', 'int*', `\${USER}`, 'CN=ops\u200b'].map((name) => [
+      '',
+      `User:${name}`,
+      'All group literal g',
+    ]),
+  ]) {
+    it(`rejects "deny" and warns about "allow" with ${field}, unless it is quoted`, () => {
+      const rule = `${before} ${field} ${after}`;
+      const [warning = '', ...others] = warningsOf(`allow ${rule}`);
+      expect(warning).to.match(/^line 1: .* put the field in straight double quotes\.$/);
+      expect(others).to.deep.equal([]);
+      expect(() => parseAcls(`deny ${rule}`)).to.throw(warning);
+      expect(parseAcls(`deny ${before} "${field}" ${after}`)).to.have.length(1);
+    });
+  }
+
+  it('rejects "deny" for two principals in one pair of quotes', () => {
+    expect(() => parseAcls('deny "User:a,User:b" All group literal g')).to.throw(
+      'more than one principal',
+    );
+  });
+
+  it('stops reading a file that is not an ACL file', () => {
+    expect(() => parseAcls('a log line\n'.repeat(5_000))).to.throw(
+      /Further invalid lines: at least 1000\.$/,
+    );
   });
 
   it('accepts every other rule that can match, without a warning', () => {
@@ -169,6 +192,8 @@ describe('parseAcls()', () => {
       'deny User:ANONYMOUS All topic prefixed ..',
       `deny User:o'neil@example.com All topic prefixed ${'s'.repeat(249)} ::1`,
       'deny "User:a,b" All group literal "a,b" ::ffff:192.0.2.7',
+      'deny User:HOST$ All group literal $Default',
+      'deny User:CN=*.example.com All group literal a',
       'deny User:CN=User:a,O=b All group literal заказы',
       String.raw`deny "User:CN=a b+UID=1,O=Acme\, Inc.,1.2.3=\ x\ " All cluster prefixed kafka-cluster`,
     ];
@@ -190,7 +215,9 @@ describe('parseAcls()', () => {
         try {
           return parseAcls(rule.slice(0, position) + name + rule.slice(position)).length === 1;
         } catch (error) {
-          return /^Error: line 1: .*(expected|not a pattern|can match nothing)/.test(String(error));
+          return /^Error: line 1: .*(expected|not a pattern|can match nothing|straight double quotes|more than one)/.test(
+            String(error),
+          );
         }
       },
     );
