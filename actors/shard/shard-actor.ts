@@ -363,12 +363,14 @@ export class ShardActor implements Schedulable {
       case 'topicsChanged':
         this.#handleTopicsChanged(message.names);
         return;
-      case 'topicsDeleted':
+      case 'topicsDeleted': {
+        const deleted = new Map(message.topics.map(({ name, topicId }) => [name, topicId]));
         for (const entry of this.#log.entries.values()) {
           this.#decideInternally(entry.groupId, 'topics deleted', null, (current) =>
-            current === undefined ? undefined : decideTopicsDeleted(current, message.topics),
+            current === undefined ? undefined : decideTopicsDeleted(current, deleted),
           );
         }
+      }
     }
   }
 

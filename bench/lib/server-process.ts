@@ -48,22 +48,41 @@ export function withServer<T>(
 }
 
 /** Runs `work` against a new server with a temporary store, then removes both. */
-export async function withDefaultServer<T>(
+export function withDefaultServer<T>(
+  settings: readonly string[],
+  work: (server: ChildProcess, address: HostPort) => Promise<T>,
+  env?: NodeJS.ProcessEnv,
+  main?: string,
+): Promise<T> {
+  return withDataDir((dataDir) => withServerOn(dataDir, settings, work, env, main));
+}
+
+/** Runs `work` with a temporary data directory, then removes it. */
+export async function withDataDir<T>(work: (dataDir: string) => Promise<T>): Promise<T> {
+  const dataDir = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
+  try {
+    return await work(dataDir);
+  } finally {
+    await rm(dataDir, { recursive: true, force: true });
+  }
+}
+
+/** Runs `work` against a new server on the given store, then kills the server. */
+export async function withServerOn<T>(
+  dataDir: string,
   settings: readonly string[],
   work: (server: ChildProcess, address: HostPort) => Promise<T>,
   env?: NodeJS.ProcessEnv,
   main = fileURLToPath(new URL('../../src/main.js', import.meta.url)),
 ): Promise<T> {
-  const dataDir = await mkdtemp(join(tmpdir(), 'headgate-bench-'));
   const server = startServer(main, dataDir, settings, env);
   const exited = once(server, 'exit');
   try {
     return await work(server, await waitUntilReady(server));
   } finally {
-    // The store is discarded, so an overloaded server need not finish its queued requests.
+    // An overloaded server need not finish its queued requests.
     server.kill('SIGKILL');
     await exited;
-    await rm(dataDir, { recursive: true, force: true });
   }
 }
 

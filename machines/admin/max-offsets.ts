@@ -13,7 +13,7 @@ export function maxOffsets(
       const maxima = result[topicIndex];
       if (committed === undefined || maxima === undefined) continue;
       for (const [index, partition] of partitions.entries()) {
-        const offset = committed.get(partition)?.offset ?? -1n;
+        const offset = committed.get(String(partition))?.offset ?? -1n;
         if (offset > (maxima[index] ?? -1n)) maxima[index] = offset;
       }
     }

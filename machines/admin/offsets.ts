@@ -9,6 +9,7 @@ import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { CoordinatorSettings } from '../model/settings.ts';
+import { taskKey } from '../model/task-list.ts';
 import { type TopicsView, UNKNOWN_TOPIC_ID } from '../model/topics.ts';
 import type { Topology } from '../model/topology.ts';
 import { apply } from '../state/apply.ts';
@@ -159,7 +160,7 @@ export function fetchOffsets(
       return {
         name,
         partitions: partitions.map((partition) => {
-          const stored = committed?.get(partition);
+          const stored = committed?.get(String(partition));
           return {
             partition,
             offset: stored?.offset ?? -1n,
@@ -211,7 +212,7 @@ export function decideOffsetDelete(
   const tombstones = new Map<string, OffsetCommitRecord>();
   for (const { name, partitions } of response.topics) {
     for (const { partition, error } of partitions) {
-      if (error !== 'NONE' || !entry?.offsets.get(name)?.has(partition)) continue;
+      if (error !== 'NONE' || !entry?.offsets.get(name)?.has(String(partition))) continue;
       tombstones.set(`${partition} ${name}`, tombstone(request.groupId, name, partition));
     }
   }
@@ -272,14 +273,14 @@ export function decideExpiry(
  * Deletes the offsets of deleted topics. An offset committed with a different topic id is kept,
  * because it belongs to another topic with the same name.
  *
+ * @param deleted The ids of the deleted topics, by name.
  * @returns A decision whose response is the number of deleted offsets, or undefined if there are
  *   none.
  */
 export function decideTopicsDeleted(
   entry: GroupEntry,
-  topics: readonly { readonly name: string; readonly topicId: string }[],
+  deleted: ReadonlyMap<string, string>,
 ): GroupDecision<number> | undefined {
-  const deleted = new Map(topics.map(({ name, topicId }) => [name, topicId]));
   const records = sortedOffsets(entry)
     .filter(({ topic, committed }) => {
       if (!deleted.has(topic)) return false;
@@ -328,22 +329,10 @@ function validateCommitter(
   if (!isClassic && !transactional && apiVersion < MEMBER_EPOCH_COMMIT_VERSION)
     return 'UNSUPPORTED_VERSION';
   if (memberEpoch === member.memberEpoch) return 'NONE';
-  const topology = entry && effectiveTopology(group, entry.transient);
-  const readersOf = (topic: string): readonly string[] => {
-    const readers = readerIds(topology, topic);
-    const isStale = hasUpdates && member.topologyEpoch < (topology?.epoch ?? 0);
-    if (readers.length > 0 || !isStale) return readers;
-    // A stale member still reads an input that an update has removed, and could not rejoin.
-    const own = topologyAt(group, member.topologyEpoch);
-    if (own !== undefined && !hasPatterns(own)) return readerIds(own, topic);
-    const held = [...member.assigned.active, ...member.pendingRevocation.active];
-    return held.map(({ subtopologyId }) => subtopologyId);
-  };
   const ownsAllPartitions =
+    entry !== undefined &&
     memberEpoch < member.memberEpoch &&
-    existing.every(({ topic, partition }) =>
-      hasOwnedSince(member, readersOf(topic), partition, memberEpoch),
-    );
+    ownsAllSince(member, memberEpoch, existing, readersFor(entry, group, member, hasUpdates));
   if (ownsAllPartitions) return 'NONE';
   return !isClassic && supportsMemberEpochs(request) ? 'STALE_MEMBER_EPOCH' : 'ILLEGAL_GENERATION';
 }
@@ -354,28 +343,64 @@ function supportsMemberEpochs({ transactional, apiVersion }: CommitRequest): boo
     : apiVersion >= MEMBER_EPOCH_COMMIT_VERSION;
 }
 
-function readerIds(topology: Topology | undefined, topic: string): readonly string[] {
-  return (topology?.subtopologies ?? [])
-    .filter((subtopology) => inputTopics(subtopology).includes(topic))
-    .map((subtopology) => subtopology.subtopologyId);
+/** Returns a function that gives the ids of the subtopologies in which a member reads a topic. */
+function readersFor(
+  entry: GroupEntry,
+  group: Group,
+  member: Member,
+  hasUpdates: boolean,
+): (topic: string) => readonly string[] {
+  const topology = effectiveTopology(group, entry.transient);
+  const readers = readersByTopic(topology);
+  const isStale = hasUpdates && member.topologyEpoch < (topology?.epoch ?? 0);
+  if (!isStale) return (topic) => readers.get(topic) ?? [];
+  // A stale member still reads an input that an update has removed, and could not rejoin.
+  const own = topologyAt(group, member.topologyEpoch);
+  if (own !== undefined && !hasPatterns(own)) {
+    const ownReaders = readersByTopic(own);
+    return (topic) => readers.get(topic) ?? ownReaders.get(topic) ?? [];
+  }
+  const held = activeTasks(member).map(({ subtopologyId }) => subtopologyId);
+  return (topic) => readers.get(topic) ?? held;
+}
+
+function readersByTopic(topology: Topology | undefined): ReadonlyMap<string, readonly string[]> {
+  const readers = new Map<string, string[]>();
+  for (const subtopology of topology?.subtopologies ?? []) {
+    for (const topic of inputTopics(subtopology)) {
+      const ids = readers.get(topic) ?? [];
+      ids.push(subtopology.subtopologyId);
+      readers.set(topic, ids);
+    }
+  }
+  return readers;
 }
 
 /**
- * Checks whether the member has owned the task that reads the partition since `epoch` or earlier. A
- * task pending revocation still counts. This lets a commit sent just before a rebalance succeed.
+ * Checks whether the member has owned the task that reads each partition since `epoch` or earlier.
+ * This lets a commit sent just before a rebalance succeed.
  */
-function hasOwnedSince(
+function ownsAllSince(
   member: Member,
-  readers: readonly string[],
-  partition: number,
   epoch: number,
+  committed: readonly { readonly topic: string; readonly partition: number }[],
+  readersOf: (topic: string) => readonly string[],
 ): boolean {
-  return [member.assigned.active, member.pendingRevocation.active].some((tasks) =>
-    tasks.some(({ subtopologyId, partitions, assignmentEpochs }) => {
-      const index = readers.includes(subtopologyId) ? partitions.indexOf(partition) : -1;
-      return index >= 0 && epoch >= (assignmentEpochs[index] ?? Number.POSITIVE_INFINITY);
-    }),
+  const owned = new Set<string>();
+  for (const { subtopologyId, partitions, assignmentEpochs } of activeTasks(member)) {
+    for (const [index, partition] of partitions.entries()) {
+      if (epoch >= (assignmentEpochs[index] ?? Number.POSITIVE_INFINITY))
+        owned.add(taskKey(subtopologyId, partition));
+    }
+  }
+  return committed.every(({ topic, partition }) =>
+    readersOf(topic).some((subtopologyId) => owned.has(taskKey(subtopologyId, partition))),
   );
+}
+
+/** A task pending revocation still counts. */
+function activeTasks(member: Member): Member['assigned']['active'] {
+  return [...member.assigned.active, ...member.pendingRevocation.active];
 }
 
 /**
@@ -418,7 +443,7 @@ function committedPartitions(
     .sort(([a], [b]) => byCodeUnits(a, b))
     .map(([name, partitions]) => ({
       name,
-      partitions: [...partitions.keys()].sort((a, b) => a - b),
+      partitions: Array.from(partitions.keys(), Number).sort((a, b) => a - b),
     }));
 }
 
@@ -429,7 +454,7 @@ function sortedOffsets(entry: GroupEntry): readonly {
 }[] {
   return committedPartitions(entry).flatMap(({ name, partitions }) =>
     partitions.flatMap((partition) => {
-      const committed = entry.offsets.get(name)?.get(partition);
+      const committed = entry.offsets.get(name)?.get(String(partition));
       return committed === undefined ? [] : [{ topic: name, partition, committed }];
     }),
   );

@@ -7,7 +7,7 @@
 
 import { PersistentMap } from '../lib/persistent-map.ts';
 import { emptyGroupEntry } from './empty.ts';
-import type { CommittedOffset, GroupEntry } from './group.ts';
+import type { CommittedOffset, GroupEntry, Offsets } from './group.ts';
 import { metadataBytes, totalTasks } from './group-limits.ts';
 import type { Member } from './member.ts';
 import type { TaskOffset } from './tasks.ts';
@@ -38,6 +38,7 @@ const KEY_COPIES = 6;
 
 const NO_ENTRY = emptyGroupEntry('');
 const NO_MEMBERS = PersistentMap.empty<Member>();
+const NO_PARTITIONS = PersistentMap.empty<CommittedOffset>();
 
 /**
  * Returns the change in a group's estimated size, which is negative if it shrinks. Undefined stands
@@ -63,7 +64,7 @@ export function storedGrowthBytes(
   bytes += keyBytes * (membersOf(after).size - membersOf(before).size);
   const addedMarks = markCount(after) - markCount(before);
   bytes += (DRAIN_MARK_BYTES + keyBytes) * addedMarks;
-  bytes += mapGrowth(before.offsets, after.offsets, topicOffsetsBytes);
+  bytes += offsetsGrowth(before.offsets, after.offsets);
   const [oldTopology, newTopology] = [before.group?.topology, after.group?.topology];
   const [oldTasks, newTasks] = [taskCount(before), taskCount(after)];
   if (oldTopology !== newTopology) bytes += topologyBytes(newTopology) - topologyBytes(oldTopology);
@@ -135,10 +136,23 @@ function offsetListBytes(offsets: readonly TaskOffset[]): number {
   return REPORTED_OFFSET_BYTES * offsets.length + CHARACTER_BYTES * length;
 }
 
-function topicOffsetsBytes(offsets: ReadonlyMap<number, CommittedOffset>, topic: string): number {
-  let length = topic.length;
-  for (const { metadata } of offsets.values()) length += metadata.length;
-  return COMMITTED_OFFSET_BYTES * (offsets.size + 1) + CHARACTER_BYTES * length;
+/** A topic counts as one more offset. Only the partitions that have changed are visited. */
+function offsetsGrowth(before: Offsets, after: Offsets): number {
+  let bytes = 0;
+  before.forEachChange(after, (topic, oldPartitions, newPartitions) => {
+    if (oldPartitions === undefined) bytes += offsetBytes(topic);
+    if (newPartitions === undefined) bytes -= offsetBytes(topic);
+    bytes += mapGrowth(
+      oldPartitions ?? NO_PARTITIONS,
+      newPartitions ?? NO_PARTITIONS,
+      ({ metadata }) => offsetBytes(metadata),
+    );
+  });
+  return bytes;
+}
+
+function offsetBytes(text: string): number {
+  return COMMITTED_OFFSET_BYTES + CHARACTER_BYTES * text.length;
 }
 
 /** A loaded group has no configured topology until its first heartbeat, but has its targets. */

@@ -91,8 +91,8 @@ export type CommittedOffset = {
   readonly topicId: string;
 };
 
-/** Committed offsets by topic, then partition. */
-export type Offsets = PersistentMap<ReadonlyMap<number, CommittedOffset>>;
+/** Committed offsets by topic, then by the partition number as a string. No topic is empty. */
+export type Offsets = PersistentMap<PersistentMap<CommittedOffset>>;
 
 /** Everything that a shard holds for one group id. */
 export type GroupEntry = {

@@ -1,5 +1,5 @@
 import { nextGroupState } from '../charts/group-machine.ts';
-import type { PersistentMap } from '../lib/persistent-map.ts';
+import { PersistentMap } from '../lib/persistent-map.ts';
 import { NO_APPLICATION_DEFAULTS } from '../model/application-defaults.ts';
 import { copyEntry, copyGroup, copyMember, withoutBorrowerMark } from '../model/copy.ts';
 import { NO_TOPOLOGIES, newGroup, newMember } from '../model/empty.ts';
@@ -299,10 +299,8 @@ function deriveState(group: Group): Group {
 }
 
 function applyOffset(offsets: Offsets, record: OffsetCommitRecord): Offsets {
-  const before = offsets.get(record.topic);
-  if (record.value === null && before?.has(record.partition) !== true) return offsets;
-  const partitions = new Map<number, CommittedOffset>(before);
-  if (record.value !== null) partitions.set(record.partition, record.value);
-  else partitions.delete(record.partition);
+  const before = offsets.get(record.topic) ?? PersistentMap.empty<CommittedOffset>();
+  const key = String(record.partition);
+  const partitions = record.value === null ? before.delete(key) : before.set(key, record.value);
   return partitions.size > 0 ? offsets.set(record.topic, partitions) : offsets.delete(record.topic);
 }

@@ -12,7 +12,12 @@ import { assignDirectly } from '../support/assignors/assignment.ts';
 import { rotatingAssignor } from '../support/assignors/rotating-assignor.ts';
 import { immediateClock } from '../support/immediate-clock.ts';
 import { OwnershipChecker } from '../support/machines/ownership-checker.ts';
-import { plainGroup, referenceHolders, referenceState } from '../support/machines/plain-group.ts';
+import {
+  plainGroup,
+  plainMap,
+  referenceHolders,
+  referenceState,
+} from '../support/machines/plain-group.ts';
 import { SimulatedMember } from '../support/machines/simulated-member.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
 import { ManualClock } from '../support/manual-clock.ts';
@@ -394,7 +399,7 @@ export class RandomHistory {
         });
         return [...entries.values()]
           .sort((a, b) => (a.groupId < b.groupId ? -1 : 1))
-          .map(({ group, offsets }) => [plainGroup(group), [...offsets].sort()]);
+          .map(({ group, offsets }) => [plainGroup(group), plainMap(offsets)]);
       }),
     );
     expect(fromBytes).to.deep.equal(fromValues);

@@ -77,7 +77,7 @@ function decide(
       return decideOffsetDelete(entry, { groupId: GROUP, topics }, { topics: TOPICS });
     }
     case 'topicDeleted':
-      return decideTopicsDeleted(entry, [{ name: step.topic, topicId: topicIdOf(step.topic) }]);
+      return decideTopicsDeleted(entry, new Map([[step.topic, topicIdOf(step.topic)]]));
     case 'expire':
       return decideExpiry(entry, { nowMs, coordinator: COORDINATOR });
     case 'delete':

@@ -33,7 +33,9 @@ describe('offset properties', () => {
         );
         expect(decision.records).to.have.length(accepted.length);
         for (const [topic, partition] of accepted) {
-          expect(after.offsets.get(topic)?.get(partition)?.commitTimestampMs).to.equal(5_000);
+          expect(after.offsets.get(topic)?.get(String(partition))?.commitTimestampMs).to.equal(
+            5_000,
+          );
         }
       }),
       { numRuns: 500 },

@@ -215,15 +215,13 @@ describe('decideTopicsDeleted()', () => {
       offsetRecord('in', 2, { topicId: topicIdOf('another') }),
       offsetRecord('other', 0),
     ]);
-    expect(decideTopicsDeleted(entry, [{ name: 'in', topicId: topicIdOf('in') }])).to.deep.equal({
+    expect(decideTopicsDeleted(entry, new Map([['in', topicIdOf('in')]]))).to.deep.equal({
       records: [offsetTombstone('in', 0), offsetTombstone('in', 1)],
       transient: entry.transient,
       reply: { kind: 'response', value: 2 },
       effects: [],
       because: ['Offsets dropped with their topics: 2'],
     });
-    expect(decideTopicsDeleted(entry, [{ name: 'x', topicId: UNKNOWN_TOPIC_ID }])).to.equal(
-      undefined,
-    );
+    expect(decideTopicsDeleted(entry, new Map([['x', UNKNOWN_TOPIC_ID]]))).to.equal(undefined);
   });
 });

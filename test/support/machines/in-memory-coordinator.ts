@@ -38,7 +38,7 @@ import { decideSearch, decideSearchFinished } from '../../../machines/topology/p
 import { hasPatterns, patternsOf } from '../../../machines/topology/resolve-topology.ts';
 import { topicsChanged } from '../../../machines/topology/topics-changed.ts';
 import { runAssignor } from '../assignors/run-assignor.ts';
-import { plainGroup } from './plain-group.ts';
+import { plainGroup, plainMap } from './plain-group.ts';
 import { searchNames } from './search-names.ts';
 
 export const GROUP_ID = 'g';
@@ -298,7 +298,7 @@ export class InMemoryCoordinator {
     // The state that the decision precomputed must equal the result of replaying its records.
     if (this.verifiesRecords && nextEntry !== undefined && records.length > 0) {
       expect(plainGroup(nextEntry.group)).to.deep.equal(plainGroup(after.group));
-      expect([...nextEntry.offsets]).to.deep.equal([...after.offsets]);
+      expect(plainMap(nextEntry.offsets)).to.deep.equal(plainMap(after.offsets));
     }
     this.entry = { ...after, transient };
     this.#incarnation = Math.max(this.#incarnation, transient.incarnation);

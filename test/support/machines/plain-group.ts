@@ -1,4 +1,4 @@
-import type { PersistentMap } from '../../../machines/lib/persistent-map.ts';
+import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import { forEachTask, taskKey } from '../../../machines/model/task-list.ts';
 
@@ -35,6 +35,7 @@ function plainHolders(holders: Group['holders']): unknown {
 }
 
 function plain(value: unknown): unknown {
+  if (value instanceof PersistentMap) return plainMap(value);
   return value instanceof Map ? [...value].sort() : value;
 }
 
