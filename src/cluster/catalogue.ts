@@ -28,6 +28,9 @@ export type CatalogueOutcome = TopicOutcome & { readonly topic: Topic | undefine
 
 /** Keeps one topic's metadata small enough to fit in a frame. */
 const PARTITIONS_MAX = 100_000;
+const TOPICS_MAX = 100_000;
+/** A topic takes about 1 KiB, so topics leave most of a small heap to groups and requests. */
+const HEAP_BYTES_PER_TOPIC = 8_192;
 const INTERNAL_NAMES: ReadonlySet<string> = new Set(['__consumer_offsets', '__transaction_state']);
 const noRacks: readonly string[] = [];
 
@@ -46,10 +49,13 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
   readonly #keyValues: KeyValues;
   readonly #random: RandomBytes;
   readonly #defaultPartitionCount: number;
+  readonly #limits: CatalogueLimits;
   readonly #changes = new SerialQueue();
   readonly #listeners: ((names: readonly string[]) => void)[] = [];
   #byName: PersistentMap<Topic>;
   #byId: PersistentMap<Topic>;
+  /** The partitions of all topics together. */
+  #partitionCount: number;
   #view: TopicsView;
   #list: readonly Topic[] | undefined;
   #version = 0;
@@ -59,6 +65,8 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     this.#keyValues = options.keyValues;
     this.#random = options.random;
     this.#defaultPartitionCount = options.defaultPartitionCount;
+    this.#limits = options.limits;
+    this.#partitionCount = topics.reduce((sum, topic) => sum + topic.partitionCount, 0);
     this.#byName = PersistentMap.from(topics.map((topic) => [topic.name, topic]));
     this.#byId = PersistentMap.from(topics.map((topic) => [topic.topicId, topic]));
     this.#view = viewOf(this.#byName);
@@ -116,27 +124,33 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     return this.#byId.get(topicId);
   }
 
-  /** Creates a topic after validating its name, partition count, replication factor and configs. */
-  create(newTopic: NewTopic, options: ChangeOptions): Promise<CatalogueOutcome> {
-    return this.#change(options, () => this.#planCreate(newTopic));
-  }
-
   /**
    * Creates the valid topics in one atomic write and notifies listeners once. Returns an outcome
    * for every topic, in input order.
    */
-  async createAll(newTopics: readonly NewTopic[]): Promise<readonly CatalogueOutcome[]> {
+  async createAll(
+    newTopics: readonly NewTopic[],
+    options: ChangeOptions,
+  ): Promise<readonly CatalogueOutcome[]> {
     try {
       return await this.#changes.run(async () => {
         const batchNames = new Set<string>();
+        const totals = { topics: this.#byName.size, partitions: this.#partitionCount };
         const plans = newTopics.map((newTopic) => {
           if (batchNames.has(newTopic.name)) return alreadyExists(newTopic.name);
           batchNames.add(newTopic.name);
-          return this.#planCreate(newTopic);
+          const plan = this.#planCreate(newTopic, totals);
+          if (plan.topic !== undefined) {
+            totals.topics += 1;
+            totals.partitions += plan.topic.partitionCount;
+          }
+          return plan;
         });
-        const created = plans.flatMap(({ topic }) => (topic === undefined ? [] : [topic]));
-        await this.#persist(created, 'put');
-        this.#publish(created, 'put');
+        if (!options.validateOnly) {
+          const created = plans.flatMap(({ topic }) => (topic === undefined ? [] : [topic]));
+          await this.#persist(created, 'put');
+          this.#publish(created, 'put');
+        }
         return plans.map(({ operation: _, ...outcome }) => outcome);
       });
     } catch (error) {
@@ -145,7 +159,11 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     }
   }
 
-  #planCreate(newTopic: NewTopic): PlannedChange {
+  /** @param totals Include the earlier topics of the same batch. */
+  #planCreate(
+    newTopic: NewTopic,
+    totals: { readonly topics: number; readonly partitions: number },
+  ): PlannedChange {
     const { name, replicationFactor } = newTopic;
     const nameError = validateTopicName(name);
     if (nameError !== undefined) return failure('INVALID_TOPIC_EXCEPTION', nameError);
@@ -164,7 +182,25 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     for (const [key, value] of newTopic.configs) if (value !== null) configs.set(key, value);
     const configError = validateTopicConfigs(configs);
     if (configError !== undefined) return failure('INVALID_CONFIG', configError);
+    const excess =
+      this.#findExcessTopics(totals.topics + 1) ??
+      this.#findExcessPartitions(totals.partitions + partitionCount);
+    if (excess !== undefined)
+      return failure('POLICY_VIOLATION', `Cannot create topic ${name}: ${excess}`);
     return put(makeTopic({ name, topicId: generateUuid(this.#random), partitionCount, configs }));
+  }
+
+  #findExcessTopics(total: number): string | undefined {
+    const limit = Math.min(TOPICS_MAX, Math.floor(this.#limits.heapBytes / HEAP_BYTES_PER_TOPIC));
+    if (total <= limit) return undefined;
+    const orHeap = limit < TOPICS_MAX ? ', or raise the heap limit with --max-old-space-size' : '';
+    return `there would be ${total} topics, but the limit is ${limit}. Delete unused topics${orHeap}.`;
+  }
+
+  #findExcessPartitions(total: number): string | undefined {
+    const limit = this.#limits.entriesMax;
+    if (total <= limit) return undefined;
+    return `all topics would have ${total} partitions, but the limit is ${limit}. Delete unused topics, or raise request.entries.max.`;
   }
 
   /** Deletes a topic. Its id is never reused. */
@@ -188,6 +224,10 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
         const message = `Cannot grow topic ${name} to ${partitionCount} partitions: expected ${topic.partitionCount + 1} to ${PARTITIONS_MAX}`;
         return failure('INVALID_PARTITIONS', message);
       }
+      const added = partitionCount - topic.partitionCount;
+      const excess = this.#findExcessPartitions(this.#partitionCount + added);
+      if (excess !== undefined)
+        return failure('POLICY_VIOLATION', `Cannot grow topic ${name}: ${excess}`);
       return put(makeTopic({ ...topic, partitionCount }));
     });
   }
@@ -245,6 +285,8 @@ export class Catalogue implements TopicsPort, TopicCatalogue {
     for (const topic of topics) {
       const { name, topicId } = topic;
       const isPut = operation === 'put';
+      this.#partitionCount +=
+        (isPut ? topic.partitionCount : 0) - (this.#byName.get(name)?.partitionCount ?? 0);
       this.#byName = isPut ? this.#byName.set(name, topic) : this.#byName.delete(name);
       this.#byId = isPut ? this.#byId.set(topicId, topic) : this.#byId.delete(topicId);
     }
@@ -262,6 +304,15 @@ export type CatalogueOptions = {
   readonly random: RandomBytes;
   /** `num.partitions`, used when a request specifies -1. */
   readonly defaultPartitionCount: number;
+  readonly limits: CatalogueLimits;
+};
+
+/** The limits refuse only growth. Stored topics load even if they exceed them. */
+export type CatalogueLimits = {
+  /** The heap limit, which bounds the number of topics. */
+  readonly heapBytes: number;
+  /** `request.entries.max`. It bounds all partitions together, so that Metadata can list them. */
+  readonly entriesMax: number;
 };
 
 type Operation = 'put' | 'remove';

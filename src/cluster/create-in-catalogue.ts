@@ -14,6 +14,7 @@ export function createInCatalogue(catalogue: Catalogue): CreateTopics {
         replicationFactor,
         configs: new Map(configs.map(({ key, value }) => [key, value])),
       })),
+      { validateOnly: false },
     );
     return outcomes.map(({ error, message }, index) => ({
       name: topics[index]?.name ?? '',

@@ -40,12 +40,11 @@ export interface TopicCatalogue {
   byName(name: string): CatalogueTopic | undefined;
   byId(topicId: string): CatalogueTopic | undefined;
   /**
-   * Can fail with INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS, INVALID_PARTITIONS, INVALID_CONFIG
-   * or, unless the factor is 1 or -1, INVALID_REPLICATION_FACTOR.
+   * Creates the valid topics in a single write. Returns one outcome per topic, in order. A topic can
+   * fail with INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS, INVALID_PARTITIONS, INVALID_CONFIG,
+   * POLICY_VIOLATION beyond a limit or, unless the factor is 1 or -1, INVALID_REPLICATION_FACTOR.
    */
-  create(topic: NewTopic, options: ChangeOptions): Promise<TopicOutcome>;
-  /** Creates the valid topics in a single write. Returns one outcome per topic, in order. */
-  createAll(topics: readonly NewTopic[]): Promise<readonly TopicOutcome[]>;
+  createAll(topics: readonly NewTopic[], options: ChangeOptions): Promise<readonly TopicOutcome[]>;
   /** Returns the deleted topic, or UNKNOWN_TOPIC_OR_PARTITION. */
   delete(name: string): Promise<TopicOutcome>;
   /**

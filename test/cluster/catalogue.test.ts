@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { Catalogue, type CatalogueOutcome } from '../../src/cluster/catalogue.ts';
-import type { NewTopic } from '../../src/server/ports.ts';
+import type { ChangeOptions, NewTopic } from '../../src/server/ports.ts';
 import type { KeyValues } from '../../src/store/key-values.ts';
+import { CATALOGUE_LIMITS } from '../support/catalogue-limits.ts';
 import { ScriptedKeyValues } from '../support/store/scripted-key-values.ts';
 
 const APPLY = { validateOnly: false };
@@ -12,8 +13,8 @@ function sequentialBytes(): (count: number) => Uint8Array {
   return (count) => new Uint8Array(count).fill(next++, 0, 1);
 }
 
-function openOn(keyValues: KeyValues): Promise<Catalogue> {
-  return Catalogue.open({ keyValues, random: sequentialBytes(), defaultPartitionCount: 3 });
+function openOn(keyValues: KeyValues, limits = CATALOGUE_LIMITS): Promise<Catalogue> {
+  return Catalogue.open({ keyValues, random: sequentialBytes(), defaultPartitionCount: 3, limits });
 }
 
 async function setUp() {
@@ -32,19 +33,22 @@ function newTopic(name: string, overrides: Partial<NewTopic> = {}): NewTopic {
   return { name, partitionCount: 1, replicationFactor: -1, configs: new Map(), ...overrides };
 }
 
+async function create(catalogue: Catalogue, topic: NewTopic, options: ChangeOptions) {
+  const [outcome] = await catalogue.createAll([topic], options);
+  return outcome ?? expect.fail('No outcome');
+}
+
 const formatOutcome = ({ error, message }: CatalogueOutcome) => `${error}: ${message}`;
 
 describe('Catalogue', () => {
-  it('createBatch() publishes the valid topics together and skips invalid ones', async () => {
+  it('createAll() publishes the valid topics together and skips invalid ones', async () => {
     const { catalogue } = await setUp();
     const batches: (readonly string[])[] = [];
     catalogue.onChange((names) => batches.push(names));
-    const outcomes = await catalogue.createAll([
-      newTopic('a'),
-      newTopic('b', { partitionCount: 0 }),
-      newTopic('c'),
-      newTopic('a'),
-    ]);
+    const outcomes = await catalogue.createAll(
+      [newTopic('a'), newTopic('b', { partitionCount: 0 }), newTopic('c'), newTopic('a')],
+      APPLY,
+    );
     expect(outcomes.map(({ error }) => error)).to.deep.equal([
       'NONE',
       'INVALID_PARTITIONS',
@@ -55,13 +59,13 @@ describe('Catalogue', () => {
     expect(catalogue.list().map(({ name }) => name)).to.deep.equal(['a', 'c']);
   });
 
-  it('create() assigns an id, publishes the topic and notifies listeners', async () => {
+  it('createAll() assigns an id, publishes the topic and notifies listeners', async () => {
     const { catalogue, notifications } = await setUp();
     const configs = new Map([
       ['cleanup.policy', 'compact'],
       ['retention.ms', null],
     ]);
-    const outcome = await catalogue.create(newTopic('in', { partitionCount: 2, configs }), APPLY);
+    const outcome = await create(catalogue, newTopic('in', { partitionCount: 2, configs }), APPLY);
     const topic = {
       name: 'in',
       topicId: 'AAAAAAAAQACAAAAAAAAAAA',
@@ -78,13 +82,13 @@ describe('Catalogue', () => {
     expect(notifications).to.deep.equal(['in 2']);
   });
 
-  it('create() uses the default partition count for -1', async () => {
+  it('createAll() uses the default partition count for -1', async () => {
     const { catalogue } = await setUp();
-    const outcome = await catalogue.create(newTopic('in', { partitionCount: -1 }), APPLY);
+    const outcome = await create(catalogue, newTopic('in', { partitionCount: -1 }), APPLY);
     expect(outcome.topic?.partitionCount).to.equal(3);
   });
 
-  it('create() rejects invalid topics and changes nothing', async () => {
+  it('createAll() rejects invalid topics and changes nothing', async () => {
     const { keyValues, catalogue, notifications } = await setUp();
     const config = (name: string, value: string) =>
       newTopic('in', { configs: new Map([[name, value]]) });
@@ -102,7 +106,7 @@ describe('Catalogue', () => {
       config('cleanup.polisy', 'compact'),
       config('cleanup.policy', 'compact,remove'),
     ]) {
-      failures.push(formatOutcome(await catalogue.create(topic, APPLY)));
+      failures.push(formatOutcome(await create(catalogue, topic, APPLY)));
     }
     expect(failures).to.deep.equal([
       'INVALID_TOPIC_EXCEPTION: Topic name must not be empty',
@@ -121,11 +125,11 @@ describe('Catalogue', () => {
     expect(notifications).to.deep.equal([]);
   });
 
-  it('create() accepts only the first of two concurrent calls for the same name', async () => {
+  it('createAll() accepts only the first of two concurrent calls for the same name', async () => {
     const { catalogue } = await setUp();
     const outcomes = await Promise.all([
-      catalogue.create(newTopic('in'), APPLY),
-      catalogue.create(newTopic('in'), APPLY),
+      create(catalogue, newTopic('in'), APPLY),
+      create(catalogue, newTopic('in'), APPLY),
     ]);
     expect(outcomes.map(formatOutcome)).to.deep.equal([
       'NONE: null',
@@ -136,20 +140,20 @@ describe('Catalogue', () => {
 
   it('delete() removes a topic, and a recreated topic gets a new id', async () => {
     const { catalogue, notifications } = await setUp();
-    const first = await catalogue.create(newTopic('in'), APPLY);
+    const first = await create(catalogue, newTopic('in'), APPLY);
     expect(await catalogue.delete('in')).to.deep.equal(first);
     expect(catalogue.byId(first.topic?.topicId ?? '')).to.equal(undefined);
     expect(formatOutcome(await catalogue.delete('in'))).to.equal(
       'UNKNOWN_TOPIC_OR_PARTITION: Cannot delete topic in: it does not exist',
     );
-    const second = await catalogue.create(newTopic('in'), APPLY);
+    const second = await create(catalogue, newTopic('in'), APPLY);
     expect(second.topic?.topicId).not.to.equal(first.topic?.topicId);
     expect(notifications).to.deep.equal(['in 1', 'in gone', 'in 1']);
   });
 
   it('grow() only increases the partition count and leaves earlier views unchanged', async () => {
     const { catalogue, notifications } = await setUp();
-    await catalogue.create(newTopic('in', { partitionCount: 2 }), APPLY);
+    await create(catalogue, newTopic('in', { partitionCount: 2 }), APPLY);
     const before = catalogue.view();
     const { topic } = await catalogue.grow('in', 4, APPLY);
     expect([topic?.partitionCount, topic?.racks.length]).to.deep.equal([4, 4]);
@@ -172,7 +176,7 @@ describe('Catalogue', () => {
 
   it('alterConfigs() sets, removes and validates overrides', async () => {
     const { catalogue } = await setUp();
-    await catalogue.create(newTopic('in', { configs: new Map([['retention.ms', '5']]) }), APPLY);
+    await create(catalogue, newTopic('in', { configs: new Map([['retention.ms', '5']]) }), APPLY);
     const alter = (...pairs: [string, string | null][]) =>
       catalogue.alterConfigs('in', new Map(pairs), APPLY);
     expect((await alter(['retention.ms', null], ['segment.ms', '7'])).error).to.equal('NONE');
@@ -183,9 +187,9 @@ describe('Catalogue', () => {
   it('validates but changes nothing with validateOnly', async () => {
     const { keyValues, catalogue } = await setUp();
     const dry = { validateOnly: true };
-    const outcome = await catalogue.create(newTopic('in', { partitionCount: 5 }), dry);
+    const outcome = await create(catalogue, newTopic('in', { partitionCount: 5 }), dry);
     expect([outcome.error, outcome.topic?.partitionCount]).to.deep.equal(['NONE', 5]);
-    expect((await catalogue.create(newTopic('in', { partitionCount: 0 }), dry)).error).to.equal(
+    expect((await create(catalogue, newTopic('in', { partitionCount: 0 }), dry)).error).to.equal(
       'INVALID_PARTITIONS',
     );
     expect(catalogue.list()).to.deep.equal([]);
@@ -194,9 +198,9 @@ describe('Catalogue', () => {
 
   it('restores its topics after a restart', async () => {
     const { keyValues, catalogue } = await setUp();
-    await catalogue.create(newTopic('b', { partitionCount: 2 }), APPLY);
-    await catalogue.create(newTopic('a', { configs: new Map([['segment.ms', '7']]) }), APPLY);
-    await catalogue.create(newTopic('c'), APPLY);
+    await create(catalogue, newTopic('b', { partitionCount: 2 }), APPLY);
+    await create(catalogue, newTopic('a', { configs: new Map([['segment.ms', '7']]) }), APPLY);
+    await create(catalogue, newTopic('c'), APPLY);
     await catalogue.grow('b', 6, APPLY);
     await catalogue.delete('c');
     const reopened = await openOn(keyValues);
@@ -209,8 +213,8 @@ describe('Catalogue', () => {
     const { keyValues, catalogue, notifications } = await setUp();
     keyValues.failNext();
     const [failed, succeeded] = await Promise.all([
-      catalogue.create(newTopic('a'), APPLY),
-      catalogue.create(newTopic('b'), APPLY),
+      create(catalogue, newTopic('a'), APPLY),
+      create(catalogue, newTopic('b'), APPLY),
     ]);
     expect(formatOutcome(failed)).to.equal('UNKNOWN_SERVER_ERROR: Injected write failure');
     expect(formatOutcome(succeeded)).to.equal('NONE: null');
@@ -219,7 +223,79 @@ describe('Catalogue', () => {
 
   it('marks __consumer_offsets as internal', async () => {
     const { catalogue } = await setUp();
-    const outcome = await catalogue.create(newTopic('__consumer_offsets'), APPLY);
+    const outcome = await create(catalogue, newTopic('__consumer_offsets'), APPLY);
     expect(outcome.topic?.internal).to.equal(true);
   });
+});
+
+describe('the limits of a Catalogue', () => {
+  const TEN_PARTITIONS = { ...CATALOGUE_LIMITS, entriesMax: 10 };
+  const THREE_TOPICS = { ...CATALOGUE_LIMITS, heapBytes: 3 * 8_192 };
+  const sized = (name: string, partitionCount: number) => newTopic(name, { partitionCount });
+  const errorsOf = (outcomes: readonly CatalogueOutcome[]) => outcomes.map(({ error }) => error);
+
+  for (const validateOnly of [false, true]) {
+    it(`counts the earlier topics of a request, with validateOnly=${validateOnly}`, async () => {
+      const catalogue = await openOn(new ScriptedKeyValues(), TEN_PARTITIONS);
+      const topics = [sized('a', 6), sized('b', 5), sized('c', 4)];
+      expect(
+        (await catalogue.createAll(topics, { validateOnly })).map(formatOutcome),
+      ).to.deep.equal([
+        'NONE: null',
+        'POLICY_VIOLATION: Cannot create topic b: all topics would have 11 partitions, but the limit is 10. Delete unused topics, or raise request.entries.max.',
+        'NONE: null',
+      ]);
+      expect(catalogue.list().map(({ name }) => name)).to.deep.equal(
+        validateOnly ? [] : ['a', 'c'],
+      );
+    });
+  }
+
+  it('follows growth, config changes and deletions', async () => {
+    const catalogue = await openOn(new ScriptedKeyValues(), TEN_PARTITIONS);
+    await catalogue.createAll([sized('a', 2), sized('b', 2)], APPLY);
+    const outcomes = [
+      await catalogue.alterConfigs('a', new Map([['segment.ms', '7']]), APPLY),
+      await catalogue.grow('a', 8, APPLY),
+      await catalogue.grow('b', 3, APPLY),
+      await catalogue.delete('a'),
+      await catalogue.grow('b', 10, APPLY),
+    ];
+    expect(errorsOf(outcomes)).to.deep.equal(['NONE', 'NONE', 'POLICY_VIOLATION', 'NONE', 'NONE']);
+  });
+
+  it('allows fewer topics on a small heap, and still reports one that exists', async () => {
+    const catalogue = await openOn(new ScriptedKeyValues(), THREE_TOPICS);
+    await catalogue.createAll([newTopic('a'), newTopic('b')], APPLY);
+    const outcomes = await catalogue.createAll(
+      [newTopic('c'), newTopic('d'), newTopic('a')],
+      APPLY,
+    );
+    expect(outcomes.map(formatOutcome)).to.deep.equal([
+      'NONE: null',
+      'POLICY_VIOLATION: Cannot create topic d: there would be 4 topics, but the limit is 3. Delete unused topics, or raise the heap limit with --max-old-space-size.',
+      'TOPIC_ALREADY_EXISTS: Topic a already exists',
+    ]);
+  });
+
+  for (const [subject, limits] of Object.entries({
+    partitions: TEN_PARTITIONS,
+    topics: THREE_TOPICS,
+  })) {
+    it(`opens a store with too many ${subject}, and refuses only growth`, async () => {
+      const { keyValues, catalogue: earlier } = await setUp();
+      await earlier.createAll(
+        [...'abcde'].map((name) => sized(name, 3)),
+        APPLY,
+      );
+      const catalogue = await openOn(keyValues, limits);
+      expect(catalogue.list()).to.deep.equal(earlier.list());
+      const outcomes = [
+        await create(catalogue, newTopic('f'), APPLY),
+        await catalogue.alterConfigs('a', new Map([['segment.ms', '7']]), APPLY),
+        await catalogue.delete('b'),
+      ];
+      expect(errorsOf(outcomes)).to.deep.equal(['POLICY_VIOLATION', 'NONE', 'NONE']);
+    });
+  }
 });

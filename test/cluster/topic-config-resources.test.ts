@@ -3,16 +3,21 @@ import { Catalogue } from '../../src/cluster/catalogue.ts';
 import { TopicConfigResources } from '../../src/cluster/topic-config-resources.ts';
 import { topicConfigs } from '../../src/cluster/topic-configs.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
+import { CATALOGUE_LIMITS } from '../support/catalogue-limits.ts';
 
 async function setUp() {
   const catalogue = await Catalogue.open({
     keyValues: new MemoryKeyValues(),
     random: (count) => new Uint8Array(count),
     defaultPartitionCount: 1,
+    limits: CATALOGUE_LIMITS,
   });
   const options = { validateOnly: false };
   const configs = new Map([['retention.ms', '5']]);
-  await catalogue.create({ name: 'in', partitionCount: 1, replicationFactor: 1, configs }, options);
+  await catalogue.createAll(
+    [{ name: 'in', partitionCount: 1, replicationFactor: 1, configs }],
+    options,
+  );
   return { resources: new TopicConfigResources(catalogue), options };
 }
 

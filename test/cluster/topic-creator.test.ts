@@ -4,6 +4,7 @@ import { Catalogue } from '../../src/cluster/catalogue.ts';
 import { createInCatalogue } from '../../src/cluster/create-in-catalogue.ts';
 import { type CreateOutcome, TopicCreator } from '../../src/cluster/topic-creator.ts';
 import { MemoryKeyValues } from '../../src/store/memory-key-values.ts';
+import { CATALOGUE_LIMITS } from '../support/catalogue-limits.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { RecordingLogger } from '../support/recording-logger.ts';
 
@@ -174,6 +175,7 @@ describe('TopicCreator', () => {
       keyValues: new MemoryKeyValues(),
       random: (count) => new Uint8Array(count),
       defaultPartitionCount: 1,
+      limits: CATALOGUE_LIMITS,
     });
     const creator = new TopicCreator({
       createTopics: createInCatalogue(catalogue),

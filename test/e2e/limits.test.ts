@@ -195,6 +195,50 @@ for (const mode of ['standalone', 'gateway']) {
   });
 }
 
+describe('the topics of a standalone server', function () {
+  this.timeout(120_000);
+
+  /** Creates topics until one is refused. Returns the refusal, and how many Metadata then lists. */
+  function fill(heapMib: number, numPartitions: number) {
+    return inTemporaryFolder(async (folder) => {
+      const args = ['serve', '--data-dir', folder, '--port', '0', '--admin-port', 'off'];
+      const server = new HeadgateProcess(args, [`--max-old-space-size=${heapMib}`]);
+      try {
+        const connection = await ClientConnection.open(await server.ready(), { clientId: 'c' });
+        for (let batch = 0; batch < 30; batch++) {
+          const { topics } = await connection.request('CreateTopics', {
+            topics: names(5_000).map((index) => ({
+              name: `topic-${batch}-${index}`,
+              numPartitions,
+              replicationFactor: 1,
+            })),
+          });
+          const refused = topics.find(({ errorCode }) => errorCode !== 0);
+          if (refused === undefined) continue;
+          expect(refused.errorCode).to.equal(ERROR_CODES.POLICY_VIOLATION);
+          const metadata = await connection.request('Metadata', { topics: null });
+          return { message: refused.errorMessage, listed: metadata.topics.length };
+        }
+        return expect.fail('No topic was refused');
+      } finally {
+        await server.kill('SIGKILL');
+      }
+    });
+  }
+
+  for (const [heapMib, numPartitions, listed, message] of [
+    [128, 30, 16_384, /16385 topics, but the limit is 16384\. .* --max-old-space-size/],
+    [128, 100_000, 5, /600000 partitions, but the limit is 500000\. .* request.entries.max/],
+    [1_024, 1, 100_000, /100001 topics, but the limit is 100000\. Delete unused topics\.$/],
+  ] as const) {
+    it(`end at ${listed} with ${numPartitions} partitions each and a ${heapMib} MB heap`, async () => {
+      const result = await fill(heapMib, numPartitions);
+      expect(result.message).to.match(message);
+      expect(result.listed).to.equal(listed);
+    });
+  }
+});
+
 extended(() => {
   describe('default limits with a 1 GB heap', function () {
     this.timeout(120_000);

@@ -34,14 +34,11 @@ export function handleCreateTopics(
     const validated = topics.map((topic) => validate(topic));
     const accepted = validated.filter((entry): entry is NewTopic => !isRejected(entry));
     // Creating the topics together causes one change notification and one disk write.
-    const outcomes = validateOnly
-      ? await Promise.all(accepted.map((entry) => catalogue.create(entry, { validateOnly })))
-      : await catalogue.createAll(accepted);
-    const remaining = [...outcomes];
+    const outcomes = (await catalogue.createAll(accepted, { validateOnly })).values();
     return {
       topics: validated.map((entry, position) => {
         const name = topics[position]?.name ?? '';
-        const outcome = isRejected(entry) ? { ...entry, topic: undefined } : remaining.shift();
+        const outcome = isRejected(entry) ? { ...entry, topic: undefined } : outcomes.next().value;
         return toCreatedTopic(
           name,
           outcome ?? { ...MISSING_OUTCOME, topic: undefined },

@@ -23,6 +23,7 @@ import { allowAll } from '../../../src/server/security/authorizer.ts';
 import { ConfigOverrides } from '../../../src/store/config-overrides.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
 import type { StoredAddress } from '../../../src/store/stored-addresses.ts';
+import { CATALOGUE_LIMITS } from '../catalogue-limits.ts';
 import type { ManualClock } from '../manual-clock.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { fakeGroupCoordinator, IDLE_RESPONSE } from '../server/fake-group-coordinator.ts';
@@ -271,7 +272,12 @@ export async function openGateway(
     descriptions: undefined,
     patterns: { search: async () => ({ kind: 'failed', reason: 'pattern search is not stubbed' }) },
     visiblePatterns: undefined,
-    catalogue: await Catalogue.open({ keyValues, random: randomBytes, defaultPartitionCount: 1 }),
+    catalogue: await Catalogue.open({
+      keyValues,
+      random: randomBytes,
+      defaultPartitionCount: 1,
+      limits: CATALOGUE_LIMITS,
+    }),
     authorizer: mode.authorizer ?? allowAll,
     relay: undefined,
     disturbances: new Disturbances(settings, clock),

@@ -10,6 +10,7 @@ import type { HandlerDependencies } from '../../../src/server/handler-dependenci
 import { allowAll } from '../../../src/server/security/authorizer.ts';
 import { ConfigOverrides } from '../../../src/store/config-overrides.ts';
 import { MemoryKeyValues } from '../../../src/store/memory-key-values.ts';
+import { CATALOGUE_LIMITS } from '../catalogue-limits.ts';
 import { RecordingLogger } from '../recording-logger.ts';
 import { fakeGroupCoordinator } from './fake-group-coordinator.ts';
 
@@ -41,10 +42,15 @@ export async function standaloneDependencies(
     ids += 1;
     return new Uint8Array(count).fill(ids);
   };
-  const catalogue = await Catalogue.open({ keyValues, random, defaultPartitionCount: 3 });
+  const catalogue = await Catalogue.open({
+    keyValues,
+    random,
+    defaultPartitionCount: 3,
+    limits: CATALOGUE_LIMITS,
+  });
   for (const [name, partitionCount] of Object.entries(topics)) {
     const topic = { name, partitionCount, replicationFactor: 1, configs: new Map() };
-    await catalogue.create(topic, { validateOnly: false });
+    await catalogue.createAll([topic], { validateOnly: false });
   }
   const overrides = await ConfigOverrides.open(keyValues);
   const { config } = resolveConfig({ flags: { 'protocol.profile': profile, ...settings } });
