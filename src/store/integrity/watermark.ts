@@ -6,6 +6,19 @@ import { isZeroFilled } from './encoding.ts';
 import { fileName, fileNumbers, WATERMARK_FILE } from './file-names.ts';
 
 type LogPosition = { readonly logNumber: number; readonly bytes: number };
+/** The inode tells a log from another file that has taken its name. It is undefined for a missing log. */
+type LogEnd = LogPosition & { readonly inode: number | undefined };
+
+/** The folder no longer holds the log to which LevelDB writes, so a restart would lack the write. */
+export class LostLogError extends Error {
+  override readonly name = 'LostLogError';
+
+  constructor() {
+    super(
+      'its files were deleted, moved or replaced while Headgate was running. Stop Headgate, put the directory back or restore a backup, and start it again.',
+    );
+  }
+}
 
 const NO_POSITION: LogPosition = { logNumber: 0, bytes: 0 };
 /** The file holds two positions, each as two 48-bit integers, and a CRC-32C. */
@@ -25,13 +38,14 @@ const FILE_BYTES = CRC_OFFSET + 4;
 export class Watermark {
   readonly #folder: string;
   readonly #file: FileHandle;
-  #written = NO_POSITION;
+  #written: LogEnd;
   #synced = NO_POSITION;
   #previousLog = NO_POSITION;
 
   private constructor(folder: string, file: FileHandle) {
     this.#folder = folder;
     this.#file = file;
+    this.#written = this.#endOfNewestLog();
   }
 
   /** The caller must hold the database lock. */
@@ -40,7 +54,11 @@ export class Watermark {
     return new Watermark(folder, await open(join(folder, WATERMARK_FILE), flags));
   }
 
-  /** Must be called after every write to the database, before the next one starts. */
+  /**
+   * Must be called after every write to the database, before the next one starts.
+   *
+   * @throws {@link LostLogError} if the write is not in the folder.
+   */
   advance({ sync }: { readonly sync: boolean }): void {
     this.#written = this.#findLogEnd();
     if (!sync) return;
@@ -63,15 +81,35 @@ export class Watermark {
   }
 
   /** Finds the end of the current log. If the known log has not grown, LevelDB has replaced it. */
-  #findLogEnd(): LogPosition {
-    const known = this.#endOf(this.#written.logNumber);
-    if (known.bytes > this.#written.bytes) return known;
-    return this.#endOf(Math.max(0, ...fileNumbers(readdirSync(this.#folder), 'log')));
+  #findLogEnd(): LogEnd {
+    const written = this.#written;
+    const known = this.#endOf(written.logNumber);
+    const isSameFile = known.inode === written.inode;
+    if (isSameFile && known.bytes > written.bytes) return known;
+    const newest = this.#endOfNewestLog();
+    // LevelDB starts a log just before it writes to it, so an empty one belongs to another store.
+    if (newest.logNumber > written.logNumber && newest.bytes > 0) return newest;
+    if (isSameFile) return known;
+    throw new LostLogError();
   }
 
-  #endOf(logNumber: number): LogPosition {
+  #endOfNewestLog(): LogEnd {
+    return this.#endOf(Math.max(0, ...fileNumbers(listFolder(this.#folder), 'log')));
+  }
+
+  #endOf(logNumber: number): LogEnd {
     const path = join(this.#folder, fileName(logNumber, 'log'));
-    return { logNumber, bytes: statSync(path, { throwIfNoEntry: false })?.size ?? 0 };
+    const stats = statSync(path, { throwIfNoEntry: false });
+    return { logNumber, bytes: stats?.size ?? 0, inode: stats?.ino };
+  }
+}
+
+function listFolder(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+    throw error;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Clock, Log } from '../../../actors/ports.ts';
-import type { Watermark } from '../integrity/watermark.ts';
+import { LostLogError, type Watermark } from '../integrity/watermark.ts';
 import {
   type Change,
   type Entry,
@@ -51,6 +51,9 @@ export type LevelOptions = {
  * A failed LevelDB write can leave a partial record that makes recovery drop later writes, or it
  * can reappear after a restart. So before the next write, or on close, the store reopens the
  * database and restores the keys that the failed write touched. Reads fail during this repair.
+ *
+ * LevelDB keeps writing to a log that has been deleted. Once the store notices that, every write
+ * fails. It does not repair itself then, because the folder may hold another store by now.
  */
 export class LevelKeyValues implements KeyValues {
   readonly #folder: string;
@@ -61,6 +64,7 @@ export class LevelKeyValues implements KeyValues {
   #level: Level;
   #closed = false;
   #hasWarned = false;
+  #loss: LostLogError | undefined;
   /** The failed write that still needs repair, if any. */
   #failedWrite: readonly Change[] | undefined;
   /** The changes that undo the failed write, once the previous values have been read. */
@@ -140,6 +144,7 @@ export class LevelKeyValues implements KeyValues {
   async write(changes: readonly Change[], options: { readonly sync: boolean }): Promise<void> {
     this.#throwIfClosed();
     await this.#writes.run(async () => {
+      if (this.#loss !== undefined) this.#rethrowAs('write')(this.#loss);
       await this.#repair();
       await this.#writeAll(this.#level, changes, options).catch((thrown) => {
         this.#failedWrite = changes;
@@ -160,7 +165,7 @@ export class LevelKeyValues implements KeyValues {
 
   /** Undoes a failed write, if any. A repair that fails is retried before the next write. */
   async #repair(): Promise<void> {
-    if (this.#failedWrite === undefined) return;
+    if (this.#failedWrite === undefined || this.#loss !== undefined) return;
     try {
       this.#undo ??= await readUndoChanges(this.#level, this.#failedWrite);
       await this.#level.close();
@@ -219,6 +224,10 @@ export class LevelKeyValues implements KeyValues {
     try {
       this.#watermark.advance(options);
     } catch (err) {
+      if (err instanceof LostLogError) {
+        this.#loss = err;
+        throw err;
+      }
       // The write has taken effect, so it must not fail. The old watermark remains valid.
       if (!this.#hasWarned) this.#log?.warn({ err }, 'Cannot update the store watermark');
       this.#hasWarned = true;

@@ -1,5 +1,7 @@
 import { readdir } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
+import type { Log } from '../../../actors/ports.ts';
 import { WATERMARK_FILE } from '../integrity/file-names.ts';
 import { findDamage, holdsStore } from '../integrity/find-damage.ts';
 import { Watermark } from '../integrity/watermark.ts';
@@ -16,6 +18,7 @@ export type CheckedOptions = {
   readonly folder: string;
   readonly shardCount: number;
   readonly allowsMoved?: boolean;
+  readonly log?: Log;
 };
 
 /** Verifies the files, opens or creates the database, and validates its header. */
@@ -104,9 +107,11 @@ export async function openLevel(
 /** Writes the header of a new store, or checks the format and shard count of an existing one. */
 async function checkHeader(level: Level, options: CheckedOptions): Promise<void> {
   const stored = await level.get(HEADER_KEY, encodings);
-  if (stored === undefined && (await level.keys({ ...encodings, limit: 1 }).all()).length === 0)
-    await level.put(HEADER_KEY, encodeHeader(options.shardCount), { ...encodings, sync: true });
-  else requireUsableHeader(stored, options);
+  if (stored !== undefined || (await level.keys({ ...encodings, limit: 1 }).all()).length > 0)
+    return requireUsableHeader(stored, options);
+  await level.put(HEADER_KEY, encodeHeader(options.shardCount), { ...encodings, sync: true });
+  // The path is absolute, because a start from another working directory is the usual surprise.
+  options.log?.info({ dataDir: resolve(options.folder) }, 'Created a new store');
 }
 
 /** Checks the header of a database that is not empty. */

@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
-import { access, rm, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { access, cp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -7,9 +8,12 @@ import { expect } from 'chai';
 import { ClassicLevel } from 'classic-level';
 import type { Clock } from '../../../actors/ports.ts';
 import { type Change, keysUnder } from '../../../src/store/key-values.ts';
+import { encodeHeader, HEADER_KEY } from '../../../src/store/layout.ts';
 import { LevelKeyValues } from '../../../src/store/level/level-key-values.ts';
+import { createStore } from '../../../src/store/recovery/create-store.ts';
 import { StoreError } from '../../../src/store/store-error.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
+import { readFiles } from '../../support/store/store-files.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
 const run = promisify(execFile);
@@ -142,21 +146,76 @@ describe('LevelKeyValues.write()', () => {
         expect(yields).to.equal(expectedYields);
       }));
   }
+});
 
-  it('keeps failing after the folder is deleted instead of creating an empty store', () =>
+describe('a LevelKeyValues whose files disappear', () => {
+  const put = (store: LevelKeyValues, byte: number, value = Buffer.of(1)) =>
+    store.write([{ type: 'put', key: Buffer.of(0x10, byte), value }], { sync: true });
+  const remove = (path: string) => rm(path, { recursive: true });
+  const removeFiles = async (folder: string, suffix: string) => {
+    for (const name of await readdir(folder))
+      if (name.endsWith(suffix)) await remove(join(folder, name));
+  };
+  const MISHAPS: Record<string, (folder: string) => Promise<void>> = {
+    'the folder is deleted': remove,
+    'the folder is emptied': (folder) => removeFiles(folder, ''),
+    'the *.log files are deleted': (folder) => removeFiles(folder, '.log'),
+    'the folder is moved': (folder) => rename(folder, `${folder}.old`),
+    async 'the folder is replaced by a copy'(folder) {
+      await cp(folder, `${folder}.copy`, { recursive: true });
+      await remove(folder);
+      await rename(`${folder}.copy`, folder);
+    },
+    async 'a backup is restored in its place'(folder) {
+      await remove(folder);
+      await createStore(`${folder}.new`, [[HEADER_KEY, encodeHeader(50)]]);
+      await rename(`${folder}.new`, folder);
+    },
+  };
+
+  for (const [mishap, cause] of Object.entries(MISHAPS)) {
+    for (const earlierWrites of [0, 2]) {
+      it(`fails every write once ${mishap} after ${earlierWrites} writes, and changes no file`, () =>
+        inTemporaryFolder(async (parent) => {
+          const folder = join(parent, 'store');
+          const store = await LevelKeyValues.open({ folder, shardCount: 50 });
+          await repeatedly(() => put(store, 0), earlierWrites);
+          await cause(folder);
+          const files = () => (existsSync(folder) ? readFiles(folder) : undefined);
+          const before = await files();
+          for (const byte of [1, 2, 3]) {
+            expect(await rejectionOf(put(store, byte))).to.include({
+              fault: 'failed',
+              message: `Cannot write the store in ${folder}: its files were deleted, moved or replaced while Headgate was running. Stop Headgate, put the directory back or restore a backup, and start it again.`,
+            });
+          }
+          await store.close();
+          expect(await files()).to.deep.equal(before);
+        }));
+    }
+  }
+
+  it('keeps failing if LevelDB notices the deletion first, instead of creating an empty store', () =>
     inTemporaryFolder(async (parent) => {
       const folder = join(parent, 'store');
       const store = await LevelKeyValues.open({ folder, shardCount: 50 });
-      // Large values force LevelDB to create a new log file, which fails without the folder.
-      const value = Buffer.alloc(3 * 1024 * 1024);
-      const write = () =>
-        store.write([{ type: 'put', key: Buffer.of(0x10), value }], { sync: true });
-      await write();
-      await rm(folder, { recursive: true });
-      await rejectionOf(repeatedly(write, 5));
-      expect(await rejectionOf(write())).to.be.instanceOf(StoreError);
+      // A large value forces LevelDB to create a new log file, which fails without the folder.
+      await put(store, 0, Buffer.alloc(5 * 1024 * 1024));
+      await remove(folder);
+      for (const byte of [1, 2, 3])
+        expect(await rejectionOf(put(store, byte))).to.be.instanceOf(StoreError);
       expect(await rejectionOf(access(join(folder, 'CURRENT')))).to.include({ code: 'ENOENT' });
       await store.close();
+    }));
+
+  it('does not mistake the logs that LevelDB itself replaces for a loss', () =>
+    inTemporaryFolder(async (folder) => {
+      const store = await LevelKeyValues.open({ folder, shardCount: 50 });
+      const logs = async () => (await readdir(folder)).filter((name) => name.endsWith('.log'));
+      const first = await logs();
+      await repeatedly(() => put(store, 0, Buffer.alloc(3 * 1024 * 1024)), 10);
+      await store.close();
+      expect(await logs()).not.to.include.members(first);
     }));
 });
 
