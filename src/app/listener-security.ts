@@ -24,6 +24,7 @@ import { TlsAcceptor } from '../server/security/listener/tls-acceptor.ts';
 import { openTlsContext, type TlsContext } from '../server/security/listener/tls-context.ts';
 import { parseAcls } from '../server/security/standalone/acl-file.ts';
 import { AclTable } from '../server/security/standalone/acl-table.ts';
+import { disconnectRemovedUsers } from '../server/security/standalone/disconnect-removed-users.ts';
 import { UsersBackend } from '../server/security/standalone/users-backend.ts';
 import { parseUsers } from '../server/security/standalone/users-file.ts';
 
@@ -106,6 +107,11 @@ export async function openListenerSecurity(
           paths: [sasl.usersFile],
           parse: ([text = '']) => parseUsers(text),
         });
+  const gate = sasl && new AuthenticationGate({ ...shared, mechanisms: sasl.mechanisms });
+  if (gate && users) {
+    const cancel = disconnectRemovedUsers(users, gate, clock);
+    closers.push(async () => cancel());
+  }
   const table = acls && (await open('acls', aclFile(acls, log)));
   return {
     recorder,
@@ -118,7 +124,7 @@ export async function openListenerSecurity(
       tls &&
       context &&
       new TlsAcceptor({ ...shared, context, findClientKey, clientAuth: tls.clientAuth }),
-    gate: sasl && new AuthenticationGate({ ...shared, mechanisms: sasl.mechanisms }),
+    gate,
     usersBackend: sasl && users && new UsersBackend(() => users.current, sasl.sessionLifetimeMs),
     aclAuthorizer: table && recordingAuthorizer(table, recorder),
   };

@@ -73,7 +73,7 @@ async function removeUser(name: string, file: string, io: CommandIo): Promise<vo
     return lines.toSpliced(existing.line - 1, 1);
   });
   io.out(
-    `Removed user ${name} from ${file}. Open connections stay authenticated until their sessions end.\n`,
+    `Removed user ${name} from ${file}. A running server closes the user's connections within 10 s.\n`,
   );
 }
 

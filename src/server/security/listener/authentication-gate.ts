@@ -65,6 +65,7 @@ export class AuthenticationGate {
   readonly slowLogins: SlowCalls;
   readonly #options: GateOptions;
   readonly #connections = new WeakMap<IncomingConnection, ConnectionGate>();
+  readonly #open = new Set<ConnectionGate>();
   #onRejection: RejectionListener | undefined;
 
   constructor(options: GateOptions) {
@@ -79,12 +80,17 @@ export class AuthenticationGate {
 
   /** Registers a new connection and starts its deadline. */
   register(connection: IncomingConnection): void {
-    this.#connections.set(
-      connection,
-      new ConnectionGate(connection, this.#options, this.slowLogins, (attempt) =>
-        this.#onRejection?.(attempt),
-      ),
+    const gate = new ConnectionGate(connection, this.#options, this.slowLogins, (attempt) =>
+      this.#onRejection?.(attempt),
     );
+    this.#connections.set(connection, gate);
+    this.#open.add(gate);
+    connection.onClose(() => this.#open.delete(gate));
+  }
+
+  /** Closes the connections that have logged in as a principal that `isEnded` selects. `detail` is logged. */
+  endSessions(isEnded: (principal: string) => boolean, detail: string): void {
+    for (const gate of this.#open) gate.endSession(isEnded, detail);
   }
 
   /** Guards every handler, and adds the handlers of SaslHandshake and SaslAuthenticate. */
@@ -155,6 +161,13 @@ class ConnectionGate {
       result.then(this.#completeRequest, this.#completeRequest);
     }
     return result;
+  }
+
+  endSession(isEnded: (principal: string) => boolean, detail: string): void {
+    const { generation, principal } = this.#connection.session;
+    if (generation === 0 || !isEnded(principal)) return;
+    this.#fail('expired', detail);
+    this.#connection.closeSoon('session ended');
   }
 
   #admits(apiKey: number): boolean {

@@ -17,7 +17,7 @@ import type {
   SaslStep,
 } from '../listener/sasl-backend.ts';
 import { type ClientFirst, parseClientFinal, parseClientFirst } from './scram-messages.ts';
-import { type Credential, ITERATIONS, SALT_BYTES, type Users } from './users-file.ts';
+import { type Credential, ITERATIONS, principalOf, SALT_BYTES, type Users } from './users-file.ts';
 
 const MECHANISMS = ['PLAIN', ...SCRAM_MECHANISMS];
 const QUEUED_PASSWORDS_MAX = 1_000;
@@ -74,7 +74,9 @@ export class UsersBackend implements SaslBackend {
     const keys = await this.#inTurn(connection, () =>
       deriveScramKeys(mechanism, password, salt, iterations),
     );
-    return equalInConstantTime(keys.storedKey, storedKey) ? this.#accept(user, '') : REJECTED;
+    // The user may have been removed while the password waited for its turn.
+    const isValid = equalInConstantTime(keys.storedKey, storedKey) && this.#users().has(user);
+    return isValid ? this.#accept(user, '') : REJECTED;
   }
 
   /** Hashes one password at a time, because the store's writes need the same thread pool. */
@@ -142,7 +144,7 @@ export class UsersBackend implements SaslBackend {
     return {
       kind: 'authenticated',
       authBytes: Buffer.from(response),
-      principal: `User:${user}`,
+      principal: principalOf(user),
       sessionLifetimeMs: this.#sessionLifetimeMs,
     };
   }

@@ -42,6 +42,10 @@ export function isValidUserName(name: string): boolean {
   return /^(?!#)[^\s\p{C}]{1,255}$/u.test(name) && name !== '*' && name !== 'ANONYMOUS';
 }
 
+export function principalOf(name: string): string {
+  return `User:${name}`;
+}
+
 /** Throws for invalid lines, without quoting them, because they may hold a password. */
 export function parseUsers(text: string): Users {
   const users = new Map<string, User>();

@@ -44,6 +44,14 @@ describe('UsersBackend', () => {
     return { salt, result: await step(`${final},p=${proof.toString('base64')}`) };
   }
 
+  it('rejects a PLAIN login if its user is removed while the password is checked', async () => {
+    let text = line;
+    const { exchange } = await new UsersBackend(() => parseUsers(text), 0).handshake('PLAIN');
+    const verdict = exchange?.step(Buffer.from(`\0${USER}\0${PASSWORD}`), incoming(1));
+    text = '';
+    expect((await verdict)?.kind).to.equal('failed');
+  });
+
   it('accepts names and passwords with special characters', async () => {
     const expected = { kind: 'authenticated', principal: `User:${USER}` };
     expect((await scram(ESCAPED, PASSWORD)).result).to.include(expected);
