@@ -229,19 +229,24 @@ async function* chunksOf(body: Buffer): AsyncGenerator<Buffer> {
 }
 
 function errorResponse(error: FastifyError, request: FastifyRequest, log: Log): HttpResponse {
-  const { status, body } = toHttpError(error, request.url, log);
+  const { status, body } = toHttpError(error, request, log);
   // A rejected request may have an unread body, so its connection must not be reused.
   const shouldClose = status === 400 || status === 405 || hasBody(request);
   return { ...json(body), status, headers: shouldClose ? { connection: 'close' } : {} };
 }
 
-function toHttpError(error: FastifyError, url: string, log: Log): HttpError {
+function toHttpError(error: FastifyError, request: FastifyRequest, log: Log): HttpError {
+  const { url } = request;
   if (error instanceof HttpError) return error;
   if (error.code === 'FST_ERR_BAD_URL') {
     return new HttpError(400, `Invalid path ${url.split('?')[0]}: expected percent-encoded UTF-8`);
   }
   if (error.code === 'FST_ERR_CTP_INVALID_MEDIA_TYPE')
     return new HttpError(415, 'Unsupported Media Type. Send "Content-Type: application/json".');
+  if (error.code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
+    const { bodyLimit } = request.routeOptions;
+    return new HttpError(413, `The request body is too large: the limit is ${bodyLimit} bytes`);
+  }
   const unknownField = error.validation?.[0]?.params['additionalProperty'];
   if (unknownField !== undefined)
     return new HttpError(

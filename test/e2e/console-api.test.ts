@@ -50,7 +50,7 @@ async function expectRejections({ send, whatIf }: ReturnType<typeof clientOf>): 
     [send('lag', { limit: '0' }), 400, 'Invalid limit'],
     [send('lag', { group: 'other' }), 404, 'Cannot find'],
     [send('what-if'), 405, 'use POST'],
-    [whatIf({ assignor: 'x'.repeat(20_000) }), 413, 'too large'],
+    [whatIf({ assignor: 'x'.repeat(20_000) }), 413, 'too large: the limit is 16384 bytes'],
     [whatIf({}, 'text/plain'), 415, 'Media Type'],
     [whatIf({ addInstances: 101 }), 400, 'addInstances'],
     [whatIf({ standby: 1 }), 400, 'additional properties'],
