@@ -38,7 +38,7 @@ describe('startCoordinator()', () => {
       expect(await starting).to.equal(REASON);
       await waitFor('the sockets to close', () => sockets.every((socket) => socket.destroyed));
       silent.close();
-      expect(log.nonDebugLines).to.deep.equal([]);
+      expect(log.nonDebugLines.map(({ text }) => text)).to.deep.equal(['Created a new store']);
       // The fault is `wrongMode` and not `locked`, which shows that the store was closed.
       const error = await rejectionOf(openCoordinator(folder));
       expect(error).to.include({ name: 'StoreError', fault: 'wrongMode' });
