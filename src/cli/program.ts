@@ -23,13 +23,13 @@ import {
 } from './flags.ts';
 import { addAcceptLossCommand } from './groups/accept-loss.ts';
 import { addClientCommand, type ClientFlags, withAdminClient } from './groups/client-command.ts';
+import { deleteGroups } from './groups/delete-groups.ts';
 import { addDeleteInternalTopicsCommand } from './groups/delete-internal-topics.ts';
 import { addDeleteOffsetsCommand } from './groups/delete-offsets.ts';
 import { addDrainCommand } from './groups/drain.ts';
 import { configureGroup, type GroupConfigFlags, parseChanges } from './groups/group-config.ts';
 import { type GroupSource, withGroupSource } from './groups/group-source.ts';
 import {
-  deleteGroups,
   describeAllGroups,
   describeGroup,
   type OutputOptions,

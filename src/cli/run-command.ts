@@ -33,6 +33,7 @@ export async function runCommand(args: readonly string[], rawIo: CommandIo): Pro
     ...rawIo,
     out: (text) => rawIo.out(escapeText(text)),
     err: (text) => rawIo.err(escapeText(text)),
+    printDurably: (stream, text) => rawIo.printDurably(stream, escapeText(text)),
   };
   let action: Command | undefined;
   try {

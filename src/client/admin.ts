@@ -459,7 +459,8 @@ export class AdminClient {
     timestamp: bigint,
     metadata: Metadata,
   ): Promise<ReadonlyMap<string, bigint>> {
-    const byLeader = Map.groupBy(partitions, (partition) => leaderOf(partition, metadata));
+    const leaders = leadersOf(metadata);
+    const byLeader = Map.groupBy(partitions, (partition) => leaders.get(partitionKey(partition)));
     const offsets = new Map<string, bigint>();
     for (const [leader, leaderPartitions] of byLeader) {
       if (leader === undefined) continue;
@@ -477,9 +478,15 @@ export class AdminClient {
   }
 }
 
-function leaderOf({ topic, partition }: TopicPartition, { topics, brokers }: Metadata) {
-  const leaderId = topics
-    .find(({ name }) => name === topic)
-    ?.partitions.find(({ partitionIndex }) => partitionIndex === partition)?.leaderId;
-  return brokers.find(({ nodeId }) => nodeId === leaderId);
+/** Returns the leader of each partition, by {@link partitionKey}. */
+function leadersOf({ topics, brokers }: Metadata) {
+  const nodes = new Map(brokers.map((broker) => [broker.nodeId, broker]));
+  return new Map(
+    topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ partitionIndex, leaderId }) => [
+        partitionKey({ topic: name ?? '', partition: partitionIndex }),
+        nodes.get(leaderId),
+      ]),
+    ),
+  );
 }

@@ -104,7 +104,9 @@ describe('a command whose reader has gone', function () {
     it('fails only if the lost output is a backup', async () => {
       const offsets = `groups offsets saved ${bootstrap}`;
       expect(await runUnread(offsets)).to.deep.equal({ code: 0, errors: '' });
-      expect(await runUnread(`${offsets} --json`)).to.deep.equal({ code: 1, errors: '' });
+      const { code, errors } = await runUnread(`${offsets} --json`);
+      expect(errors).to.match(/^Cannot write the offsets to standard output: broken pipe\..*\n$/);
+      expect(code).to.equal(1);
       expect(await runUnread(`${reset('saved')} --export`)).to.include({ code: 1 });
     });
 

@@ -144,8 +144,9 @@ describe('output that cannot be written', function () {
 
   for (const command of ['config', 'demo']) {
     it(`fails the command "${command}"`, async () => {
-      start('exec "$@" >/dev/full', [mainFile, command]);
+      start('exec "$@" >/dev/full 2>errors', [mainFile, command]);
       expect(await exited).to.deep.equal([1, null]);
+      expect(read('errors')).to.match(/(^|\n)Cannot write the output: no space left on device\n$/);
     });
   }
 

@@ -144,7 +144,7 @@ async function runResetScenario(
     for (const [target, offset] of [
       ['--to-latest', 3n],
       ['--by-duration PT90M', 2n],
-      ['--to-offset 99', 3n],
+      ['--shift-by 99', 3n],
       [`--to-datetime ${new Date(nowMs - 2 * HOUR_MS).toISOString()}`, 1n],
       ['--by-duration PT1M', 3n],
       ['--to-earliest', 0n],

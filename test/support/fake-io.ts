@@ -35,6 +35,7 @@ export class FakeIo implements CommandIo {
   readonly err = (text: string) => {
     this.errors += text;
   };
+  readonly printDurably: CommandIo['printDurably'] = async (stream, text) => this[stream](text);
   readonly createLogger = () => ({
     log: this.log,
     print: this.err,

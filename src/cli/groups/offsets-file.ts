@@ -1,6 +1,5 @@
 /** Writes the CSV of `groups reset-offsets`, and reads it also after a spreadsheet has saved it. */
 
-import { readFileSync } from 'node:fs';
 import type { TopicPartition } from '../../client/client-api.js';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { partitionKey } from '../../client/partitions.ts';
@@ -11,6 +10,7 @@ import {
   withoutInvalidBytes,
 } from '../../lib/decode-text.ts';
 import { describeFileError } from '../../lib/file-errors.ts';
+import { readBounded } from '../../lib/read-bounded.ts';
 import { CommandError, EXIT_USAGE } from '../command-io.ts';
 
 /** A null offset means that the partition has no committed offset. */
@@ -24,6 +24,11 @@ const COLUMNS = ['topic', 'partition', 'offset'];
 const TOPIC_NAME = /^[\w.-]+$/;
 const PARTITION_MAX = 2n ** 31n - 1n;
 const VALUE_SHOWN_MAX = 60;
+/** Every release builds an undo file as one ASCII string, and Node.js allows no string this long. */
+export const OFFSETS_FILE_BYTES_MAX = 512 << 20;
+/** With these limits, a large file of another kind is refused without parsing all of it. */
+const TITLE_LINES_MAX = 1_000;
+const LINE_LENGTH_MAX = 65_536;
 
 export function formatOffsetRows(rows: readonly OffsetRow[]): string {
   return rows
@@ -35,7 +40,7 @@ export function formatOffsetRows(rows: readonly OffsetRow[]): string {
 export function readOffsetsFile(path: string, warn?: Warn): readonly OffsetRow[] {
   let text: string;
   try {
-    text = decodeText(readFileSync(path));
+    text = decodeText(readBounded(path, OFFSETS_FILE_BYTES_MAX));
   } catch (error) {
     throw usageError(`Cannot read ${path}: ${describeFileError(error)}`);
   }
@@ -49,11 +54,13 @@ export function readOffsetsFile(path: string, warn?: Warn): readonly OffsetRow[]
 export function parseOffsets(text: string, path: string, warn?: Warn): readonly OffsetRow[] {
   const entries = new Map<string, OffsetRow>();
   let header: readonly string[] | undefined;
-  const lines = text.split(/\r\n?|\n/).map((line) => ({ line, cells: splitCells(line) }));
+  const top = splitLines(text, path)
+    .take(TITLE_LINES_MAX + 1)
+    .toArray();
   // Only a header shows where a title ends. Nothing that resembles an offset is taken for a title.
-  const first = lines.findIndex(({ cells }) => headerOf(cells) || resemblesOffset(cells));
-  const titleLines = headerOf(lines[first]?.cells ?? []) ? first : 0;
-  for (const [index, { line, cells }] of lines.entries()) {
+  const first = top.findIndex(({ cells }) => headerOf(cells) || resemblesOffset(cells));
+  const titleLines = headerOf(top[first]?.cells ?? []) ? first : 0;
+  for (const { index, line, cells } of splitLines(text, path)) {
     const location = `${path}, line ${index + 1}`;
     if (index < titleLines) {
       if (startsWithPartition(cells))
@@ -105,6 +112,20 @@ export function parseOffsets(text: string, path: string, warn?: Warn): readonly 
   }
   if (entries.size === 0) throw usageError(`${path} contains no offsets`);
   return [...entries.values()];
+}
+
+function* splitLines(text: string, path: string) {
+  const lineEnd = /\r\n?|\n/g;
+  for (let index = 0, start = 0; start < text.length; index++) {
+    const match = lineEnd.exec(text);
+    const line = text.slice(start, match?.index);
+    if (line.length > LINE_LENGTH_MAX)
+      throw usageError(
+        `${path}, line ${index + 1}: it exceeds the limit of ${LINE_LENGTH_MAX} characters. Check that it is the right file`,
+      );
+    yield { index, line, cells: splitCells(line) };
+    start = match === null ? text.length : lineEnd.lastIndex;
+  }
 }
 
 /** Returns the column names if the line is a header, which may be written as a comment. */

@@ -1,9 +1,13 @@
+import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { AdminClient, DescribedGroup, TopicPartition } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { OFFSET_MAX } from '../../client/offsets.ts';
 import { comparePartitions, partitionKey } from '../../client/partitions.ts';
 import { CommandError } from '../command-io.ts';
 import type { ResetRequest, ResetScope, ResetTarget, TopicSelection } from './reset-request.ts';
+
+/** How far ahead a time may be, because "now" can come from another machine's clock. */
+const CLOCK_SKEW_MAX_MS = 10_000;
 
 export type PlannedReset = TopicPartition & {
   readonly oldOffset: bigint | null;
@@ -25,7 +29,8 @@ type Position = {
 
 /**
  * Computes the new offsets for `groups reset-offsets` without committing them. Fails if the new
- * offset of any selected partition cannot be determined.
+ * offset of any selected partition cannot be determined, or if the target lies ahead of the log.
+ * Moving such a target to the end would turn a mistyped rewind into a skip of all waiting records.
  */
 export async function planReset(
   client: AdminClient,
@@ -39,6 +44,7 @@ export async function planReset(
       'Cannot reset to a time: a standalone coordinator stores no records. Use --to-offset.',
     );
   }
+  if (target.kind === 'time') requirePastTime(target.timeMs, Date.now());
   const group = await describeEmptyGroup(client, groupId);
   const committed = await client.committedOffsets(groupId);
   if (group === undefined)
@@ -51,7 +57,8 @@ export async function planReset(
   const bounds = await client.logBounds(partitions);
   const atTime =
     target.kind === 'time' ? await client.offsetsAtTime(partitions, target.timeMs) : undefined;
-  return bounds.map(({ topic, partition, start, end }) => {
+  const beyondEnd: string[] = [];
+  const plan = bounds.map(({ topic, partition, start, end }) => {
     const key = partitionKey({ topic, partition });
     if (start === undefined || end === undefined) throw unavailable(key);
     const oldOffset = oldOffsets.get(key) ?? null;
@@ -65,11 +72,40 @@ export async function planReset(
     if (requested === undefined) throw unavailable(key);
     if (requested === null) return { topic, partition, oldOffset, newOffset: null };
     // A standalone coordinator's end offset is only the highest commit so far, and not a limit.
-    const newOffset = clamp(requested, start, storesRecords ? end : OFFSET_MAX);
+    const limit = storesRecords ? end : OFFSET_MAX;
+    // The end is the high watermark, so an offset within an open transaction is not beyond it. A
+    // lookup by time can exceed the end, if its record arrived after the end was read.
+    if (requested > limit && target.kind !== 'shift' && target.kind !== 'time') {
+      beyondEnd.push(`${key} (offset ${requested}, end ${end})`);
+      return { topic, partition, oldOffset, newOffset: requested };
+    }
+    const newOffset = clamp(requested, start, limit);
     if (newOffset !== requested)
       warn(`Offset ${requested} of ${key} is out of range; using ${newOffset}`);
     return { topic, partition, oldOffset, newOffset };
   });
+  if (beyondEnd.length === 0) return plan;
+  const problem = `beyond the end of the log: ${truncateList(beyondEnd)}`;
+  // The group must be able to save its offsets as they are. An import of that file is then refused.
+  if (target.kind === 'current') {
+    warn(`A committed offset stays ${problem}. Reset it before the application starts.`);
+    return plan;
+  }
+  const advice =
+    target.kind === 'file'
+      ? "The file may be another cluster's, or the topic was truncated or created again. Correct or remove those rows, or use --to-earliest to read all records"
+      : 'Correct --to-offset, or select fewer partitions with --topic TOPIC:PARTITION';
+  throw new CommandError(
+    `Cannot reset to an offset ${problem}. Nothing was changed. ${advice}. To skip all records, use --to-latest.`,
+  );
+}
+
+function requirePastTime(timeMs: number, nowMs: number): void {
+  if (timeMs <= nowMs + CLOCK_SKEW_MAX_MS) return;
+  const [time, now] = [timeMs, nowMs].map((each) => new Date(each).toISOString());
+  throw new CommandError(
+    `Cannot reset to ${time}, which is in the future: it is now ${now}. Nothing was changed. --to-datetime is in UTC unless it ends with a zone, such as +02:00. To skip all records, use --to-latest.`,
+  );
 }
 
 /**

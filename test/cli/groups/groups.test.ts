@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { apis } from '../../../src/wire/apis.ts';
-import { errorCode } from '../../../src/wire/errors.ts';
+import { errorCode, type WireErrorName } from '../../../src/wire/errors.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { FakeBroker } from '../../support/fake-kafka/fake-broker.ts';
 import { AdminFixture } from '../../support/server/admin-fixture.ts';
@@ -311,19 +311,70 @@ describe('headgate groups', () => {
     expect(io.errors).to.equal(unknownText());
   });
 
-  it('delete reports each result and exits with code 1 if any deletion fails', async () => {
-    broker.on('DeleteGroups', ({ groupsNames }) => ({
-      results: groupsNames.map((groupId) => ({
-        groupId,
-        errorCode: errorCode(groupId === 'busy' ? 'NON_EMPTY_GROUP' : 'NONE'),
-      })),
-    }));
-    expect(await run('delete', 'idle')).to.equal(0);
-    expect(await run('delete', 'idle', 'busy')).to.equal(1);
-    expect(io.output).to.equal(
-      'GROUP  RESULT\nidle   deleted\nbusy   NON_EMPTY_GROUP: the group still has members\n',
-    );
-    expect(io.errors).to.equal('Failed to delete 1 of 2 groups\n');
+  describe('delete', () => {
+    const OFFSET_ERRORS: Partial<Record<string, WireErrorName>> = {
+      hidden: 'GROUP_AUTHORIZATION_FAILED',
+      share: 'GROUP_ID_NOT_FOUND',
+      faulty: 'UNKNOWN_SERVER_ERROR',
+    };
+    const copyOf = (groupId: string) =>
+      `# Offsets of group "${groupId}" for reset-offsets --from-file\nin,0,7\nin,1,8\n\n`;
+    let deleted: string[];
+
+    beforeEach(() => {
+      deleted = [];
+      const partitions = [
+        { partitionIndex: 1, committedOffset: 8n },
+        { partitionIndex: 0, committedOffset: 7n },
+      ];
+      broker.on('OffsetFetch', ({ groups }) => ({
+        groups: groups.map(({ groupId }) => ({
+          groupId,
+          errorCode: errorCode(OFFSET_ERRORS[groupId] ?? 'NONE'),
+          topics: groupId === 'bare' ? [] : [{ name: 'in', partitions }],
+        })),
+      }));
+      broker.on('DeleteGroups', ({ groupsNames }) => {
+        deleted.push(...groupsNames);
+        return {
+          results: groupsNames.map((groupId) => ({
+            groupId,
+            errorCode: errorCode(groupId === 'busy' ? 'NON_EMPTY_GROUP' : 'NONE'),
+          })),
+        };
+      });
+    });
+
+    it('prints the offsets and each result, and exits with code 1 if any deletion fails', async () => {
+      expect(await run('delete', 'idle')).to.equal(0);
+      expect(await run('delete', 'idle', 'bare', 'busy')).to.equal(1);
+      expect(io.output).to.equal(
+        `${copyOf('idle')}${copyOf('busy')}GROUP  RESULT\nidle   deleted\nbare   deleted\nbusy   NON_EMPTY_GROUP: the group still has members\n`,
+      );
+      expect(io.errors).to.equal('Failed to delete 1 of 3 groups\n');
+    });
+
+    it('prints the offsets to standard error with --json', async () => {
+      expect(await run('delete', 'idle', '--json')).to.equal(0);
+      expect(JSON.parse(io.output)).to.deep.equal([
+        { groupId: 'idle', error: 'NONE', message: null },
+      ]);
+      expect(io.errors).to.equal(copyOf('idle'));
+    });
+
+    it('deletes a group whose offsets the user may not read, or that cannot have any', async () => {
+      expect(await run('delete', 'hidden', 'share')).to.equal(0);
+      expect(deleted).to.have.members(['hidden', 'share']);
+      expect(io.errors).to.match(/^Warning: Cannot fetch offsets of group "hidden".*\n$/);
+    });
+
+    it('keeps only the group whose offsets a fault has hidden', async () => {
+      expect(await run('delete', 'faulty', 'idle')).to.equal(1);
+      expect(deleted).to.deep.equal(['idle']);
+      expect(io.output).to.match(
+        /^faulty +UNKNOWN_SERVER_ERROR: Cannot fetch offsets.*\nidle +deleted$/m,
+      );
+    });
   });
 
   describe('config', () => {

@@ -1,8 +1,13 @@
-import { writeFileSync } from 'node:fs';
+import { constants } from 'node:buffer';
+import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { CommandError } from '../../../src/cli/command-io.ts';
-import { parseOffsets, readOffsetsFile } from '../../../src/cli/groups/offsets-file.ts';
+import {
+  OFFSETS_FILE_BYTES_MAX,
+  parseOffsets,
+  readOffsetsFile,
+} from '../../../src/cli/groups/offsets-file.ts';
 import { fc } from '../../support/fast-check.ts';
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
@@ -80,6 +85,31 @@ describe('an offsets file', () => {
   it('is rejected if a cell continues on a line that could pass for a row', () => {
     const text = 'topic,partition,offset,note\nin,0,5,"before:\nin,1,7,rejected"';
     expect(() => parseOffsets(text, 'f')).to.throw(/^f, line 2: a quote is not closed/);
+  });
+
+  it('may be as long as any string, and so as any undo file', () =>
+    inTemporaryFolder(async (folder) => {
+      expect(OFFSETS_FILE_BYTES_MAX).to.be.above(constants.MAX_STRING_LENGTH);
+      const file = join(folder, 'f');
+      const rows = Array.from({ length: 70_000 }, (_, index) => `${'t'.repeat(249)},${index},1\n`);
+      writeFileSync(file, rows.join(''));
+      expect(readOffsetsFile(file)).to.have.length(rows.length);
+      truncateSync(file, OFFSETS_FILE_BYTES_MAX + 1);
+      expect(() => readOffsetsFile(file)).to.throw(`${file}: it exceeds the limit of 512 MiB`);
+    }));
+
+  it('is rejected at its first line if it is a log, without a look at its end', () => {
+    const log = `${'12:00:00 INFO Started\n'.repeat(2_000)}${'x'.repeat(100_000)}`;
+    expect(() => parseOffsets(log, 'f')).to.throw(/^f, line 1: expected TOPIC,PARTITION,OFFSET/);
+    expect(() => parseOffsets('{}'.repeat(50_000), 'f')).to.throw(
+      'f, line 1: it exceeds the limit of 65536 characters',
+    );
+  });
+
+  it('may have a title of 1,000 lines, and any number of comments', () => {
+    const rows = 'topic,partition,offset\nin,0,1';
+    for (const top of ['Title\n'.repeat(1_000), '# Comment\n'.repeat(2_000)])
+      expect(parseOffsets(top + rows, 'f')).to.have.length(1);
   });
 
   it('gives a usage error or an offset that is written in it', async () => {

@@ -141,6 +141,7 @@ describe('groups reset-offsets', () => {
     ['--topic in --by-duration 60', 2, 'expected a duration such as 90s'],
     ['--topic in --by-duration 2h', 1, 'stores no records'],
     ['--topic in --by-duration PT1M', 1, 'stores no records'],
+    ['--topic in --to-datetime 2999-01-01T00:00:00', 1, 'stores no records'],
     ['--topic in:0,2 --to-earliest', 1, 'has no partition 2'],
     ['--topic in --topic missing --to-earliest', 1, '"missing" does not exist'],
     ['--topic in --topic other --shift-by 1', 1, 'Cannot shift other:0'],
