@@ -5,6 +5,7 @@ import type { GroupTopics } from '../../../src/gateway/placeholder/assignment.ts
 import { Placeholders } from '../../../src/gateway/placeholder/placeholders.ts';
 import { readPlaceholder } from '../../../src/gateway/placeholder/protocols.ts';
 import type { BrokerRequester } from '../../../src/upstream/client.ts';
+import { UpstreamError } from '../../../src/upstream/upstream-error.ts';
 import { apis } from '../../../src/wire/apis.ts';
 import { decodeConsumerSubscription } from '../../../src/wire/classic-streams/consumer-protocol.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
@@ -14,6 +15,7 @@ import { ManualClock } from '../../support/manual-clock.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 
 const { REBALANCE_IN_PROGRESS } = ERROR_CODES;
+const TIMEOUT = new UpstreamError('timeout', 'The response was lost');
 const HANDOVER = ['ConsumerGroupDescribe', 'DescribeGroups', 'JoinGroup', 'SyncGroup'];
 
 function reading(counts: Record<string, number>): GroupTopics {
@@ -73,6 +75,34 @@ describe('a placeholder as a member of a consumer group', () => {
   function sweep(): Promise<readonly string[]> {
     runToCompletion(placeholders.sweep(['g']));
     return joined();
+  }
+
+  function giveUpIdentity(): void {
+    const identity = placeholders.identity('g');
+    if (identity !== undefined) placeholders.replaceIdentity('g', identity);
+  }
+
+  /** Rejoins, while the JoinGroup and SyncGroup responses with these ordinal numbers are lost. */
+  async function rejoinLosing(lost: readonly number[]): Promise<void> {
+    let count = 0;
+    onResponse = (name) => {
+      if (['JoinGroup', 'SyncGroup'].includes(name) && lost.includes(++count)) throw TIMEOUT;
+      return undefined;
+    };
+    giveUpIdentity();
+    for (const _ of lost) expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
+    await joined();
+  }
+
+  /** Makes one attempt to rejoin, which ends with the lost response to its first JoinGroup. */
+  async function failRejoin(): Promise<void> {
+    onResponse = (name) => {
+      if (name === 'JoinGroup') throw TIMEOUT;
+      return undefined;
+    };
+    giveUpIdentity();
+    expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
+    onResponse = () => undefined;
   }
 
   /** Returns the owned partition counts, after checking that the broker keeps those topics' offsets. */
@@ -154,6 +184,50 @@ describe('a placeholder as a member of a consumer group', () => {
     group.expireSessions();
     await handOver();
     expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+  });
+
+  // The rejoin consists of two JoinGroup requests and a SyncGroup, and its repetition of four requests.
+  for (const lost of [[2], [3], [2, 3], [2, 4], [2, 5], [2, 6]]) {
+    it(`is not evicted by a rejoin that loses the responses ${lost.join(' and ')}`, async () => {
+      await joined();
+      topics = reading({ wide: 4 });
+      await rejoinLosing(lost);
+      expect(owned()).to.deep.equal({ wide: 4 });
+      expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
+    });
+  }
+
+  it('notices an eviction between failed rejoins, even before it has rejoined', async () => {
+    await joined();
+    for (let count = 0; count < 3; count++) await failRejoin();
+    group.expireSessions();
+    await failRejoin();
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+    await joined();
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+    await clock.advance(1_000);
+    await handOver();
+    expect(await placeholders.wasEvictedSince('g', clock.monotonicMs())).to.equal(false);
+  });
+
+  it('notices an eviction just before its JoinGroup', async () => {
+    await joined();
+    onResponse = (name) => void (name === 'DescribeGroups' && group.expireSessions());
+    await handOver();
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+  });
+
+  it('cannot be converted while it opens the group for classic members', async () => {
+    const convertible: string[] = [];
+    onResponse = (name) => void (group.isConvertible() && convertible.push(name));
+    expect(await placeholders.joiner.joinOpen('g')).to.include({ kind: 'joined' });
+    // An instance crashes between its JoinGroup and its SyncGroup.
+    await group.join({ ...(group.members[0]?.request ?? expect.fail()) });
+    expect(await placeholders.joiner.joinOpen('g')).to.include({ kind: 'joined' });
+    expect([convertible, group.subscribedTopics()]).to.deep.equal([[], ['narrow', 'wide']]);
+    // An abandoned hand-back closes the group again, and tools can then read the subscription.
+    await joined();
+    expect([convertible, owned()]).to.deep.equal([[], { narrow: 1, wide: 3 }]);
   });
 
   it('cannot be converted after any request, even if a join is abandoned', async () => {
