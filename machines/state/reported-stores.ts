@@ -15,6 +15,7 @@ import type { Group } from '../model/group.ts';
 import { byCodeUnits } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
+import { NO_TASKS, type TasksByRole } from '../model/tasks.ts';
 import type { KeyValue } from '../model/topology.ts';
 import { isPropertyTag, propertyKey } from './reported-properties.ts';
 
@@ -103,6 +104,21 @@ export function forbidsWarmups(group: Reports, settings: GroupSettings): boolean
   return (
     unmovableStores(group, settings).custom.length > 0 && settings.drainWarmupsMax !== undefined
   );
+}
+
+/**
+ * Removes the replicas that an unmovable custom store rules out. A target can still have them if it
+ * predates the store's first report, and a restarted member inherits that target.
+ */
+export function withoutForbiddenReplicas(
+  group: Reports,
+  settings: GroupSettings,
+  tasks: TasksByRole,
+): TasksByRole {
+  if (unmovableStores(group, settings).custom.length === 0) return tasks;
+  const standby = settings.numStandbyReplicas === 0 ? NO_TASKS : tasks.standby;
+  const warmup = forbidsWarmups(group, settings) ? NO_TASKS : tasks.warmup;
+  return { active: tasks.active, standby, warmup };
 }
 
 /** Returns the settings that decisions use. Equal inputs give the same object, which other caches rely on. */

@@ -24,7 +24,7 @@ import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { forbidsWarmups } from '../state/reported-stores.ts';
+import { forbidsWarmups, withoutForbiddenReplicas } from '../state/reported-stores.ts';
 import { currentRefinement } from './cached-refinement.ts';
 import { deferralRemainingMs, deferredTasks } from './defer-replicas.ts';
 import { countInterruptions } from './interruptions.ts';
@@ -35,6 +35,13 @@ import { findParts } from './move-parts.ts';
  * The first call in an assignment epoch derives that assignment and freezes it.
  */
 export function intermediateTarget(builder: DecisionBuilder, memberId: string): TasksByRole {
+  const slice = plannedSlice(builder, memberId);
+  const { group, context } = builder;
+  const isOutdated = group.assignmentEpoch < group.groupEpoch;
+  return isOutdated ? withoutForbiddenReplicas(group, context.settings, slice) : slice;
+}
+
+function plannedSlice(builder: DecisionBuilder, memberId: string): TasksByRole {
   const { group, context } = builder;
   const target = group.targets.get(memberId);
   // A member that joined after the target was computed gets no tasks, even if it is rejoining.

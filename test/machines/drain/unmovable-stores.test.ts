@@ -146,6 +146,48 @@ describe('the warm-ups of a group with a custom store', () => {
   });
 });
 
+describe('a static member that returns with a custom store before the next assignment', () => {
+  /** Restarts B as a new process with the store, while the assignment interval runs. Returns the replicas in the response. */
+  function restart(fixture: DrainFixture, changes: Partial<GroupSettings>): readonly string[] {
+    const { coordinator } = fixture;
+    fixture.leave('B', { instanceId: 'b', memberEpoch: -2 });
+    coordinator.settings = { ...coordinator.settings, assignmentIntervalMs: 60_000, ...changes };
+    const response = fixture.join('B2', { with: { instanceId: 'b', clientTags: CUSTOM_REPORT } });
+    expect(fixture.group.state).to.equal('Assigning');
+    const { activeTasks, standbyTasks, warmupTasks } = response ?? expect.fail('No response');
+    return [activeTasks, standbyTasks, warmupTasks].map((tasks) => writeTasks(tasks ?? []));
+  }
+
+  function scaledOut(lag: number, settings: Partial<GroupSettings>): DrainFixture {
+    const fixture = start([], settings);
+    fixture.join('B', { with: { instanceId: 'b' } });
+    return fixture.runWithLag(lag, 'A', 'B');
+  }
+
+  it("inherits its active tasks, but no standby that came from the application's properties", () => {
+    const fixture = scaledOut(0, { ...DEFAULTS, numStandbyReplicas: 1 });
+    expect(restart(fixture, { numStandbyReplicas: 0 })).to.deep.equal(['0:[2-3]', '[]', '[]']);
+    expect(fixture.run('A', 'B2').member('B2').assigned.standby).to.deep.equal([]);
+  });
+
+  it('inherits no warm-up', () => {
+    expect(restart(scaledOut(LAG, DEFAULTS), {})).to.deep.equal(['[]', '[]', '[]']);
+  });
+
+  it('inherits the replicas that an operator has allowed', () => {
+    const fixtures = [
+      [scaledOut(0, { ...DEFAULTS, numStandbyReplicas: 1 }), {}],
+      [scaledOut(LAG, EXPLICIT), {}],
+      [scaledOut(LAG, DEFAULTS), { movableStores: ['shared'] }],
+    ] as const;
+    expect(fixtures.map(([fixture, changes]) => restart(fixture, changes))).to.deep.equal([
+      ['0:[2-3]', '0:[0-1]', '[]'],
+      ['[]', '[]', '0:[2-3]'],
+      ['[]', '[]', '0:[2-3]'],
+    ]);
+  });
+});
+
 describe('balancing by load', () => {
   it('is ruled out by an unmovable store, except for a custom one with warm-ups that were set', () => {
     const fixtures = [
