@@ -41,6 +41,8 @@ export type MigrationsDependencies = Omit<RunDependencies, 'observer' | 'gate' |
   /** `group.streams.migration.policy`. */
   readonly migrationPolicy: MigrationPolicy;
   readonly settings: Pick<SettingsPort, 'group'>;
+  /** Whether the server applies a takeover timeout. It does not concern group takeovers. */
+  readonly allowsTakeovers: boolean;
   readonly shardCount: number;
   readonly log: Log;
 };
@@ -206,7 +208,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
   }
 
   async status(groupId: string): Promise<MigrationStatus | undefined> {
-    const { migrationPolicy: policy, settings } = this.#deps;
+    const { migrationPolicy: policy, settings, allowsTakeovers } = this.#deps;
     const upstream = this.#hasMembers(groupId)
       ? undefined
       : await describeGroup(this.#deps, groupId);
@@ -217,6 +219,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       policy,
       // A group takeover keeps the members' standbys, unless a config turns them off.
       settings: settings.group(groupId, ONE_STANDBY),
+      allowsTakeovers,
       blockers: this.blockers(groupId),
     };
     if (group !== undefined && (group.members.size > 0 || !upstream?.members.length))

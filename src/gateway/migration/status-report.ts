@@ -22,6 +22,8 @@ import type { Blocker, MigrationMember, MigrationStatus } from './status.ts';
 /** `blockers` are those that the latest attempt found. */
 type Context = Pick<MigrationStatus, 'groupId' | 'policy' | 'blockers'> & {
   readonly settings: GroupSettings;
+  /** Whether the server applies a takeover timeout. */
+  readonly allowsTakeovers: boolean;
 };
 
 const NOT_STREAMS = groupBlocker(
@@ -36,16 +38,17 @@ const TAGS_WARNING =
 const STATIC_WARNING =
   'The group has static members. Kafka Streams 4.2 and 4.3 do not start with both group.instance.id and group.protocol=streams.';
 export const UNEQUAL_INPUTS_REMEDIES =
-  "Use direct mode, whose Java library reads all partitions. Or give the subtopology's inputs the same partition count, or set max.task.idle.ms=-1 in the application, which then no longer orders its inputs by time.";
+  "Use direct mode, whose Java library reads all partitions. Or give the subtopology's inputs the same partition count, or set max.task.idle.ms=-1 in the application, which then no longer orders its inputs by time. With that setting, auto.offset.reset must be earliest or latest.";
 const NO_MEMBERS = 'The group has no members, so the application can start with either protocol.';
 
 /** Checks whether a group that the cluster coordinates is ready for a takeover. */
 export function* upstreamGroupStatus(
   group: UpstreamMembership,
   observed: ReadonlyMap<string, ObservedMember>,
-  { groupId, policy, settings, blockers }: Context,
+  context: Context,
   predicted: readonly Blocker[] = [],
 ): Work<MigrationStatus> {
+  const { groupId, policy, blockers } = context;
   const members = group.members.map(
     ({ memberId, groupInstanceId, clientId, clientHost }): MigrationMember => ({
       memberId,
@@ -85,7 +88,7 @@ export function* upstreamGroupStatus(
       ...predicted,
       ...attempted,
     ],
-    warnings: [...takeoverWarnings(groupId, inspection, settings), ...unequal],
+    warnings: [...takeoverWarnings(inspection, context), ...unequal],
     ...(unequal.length > 0 && {
       hasUnequalInputs: true,
       nextStep: `First apply a remedy for the unequal inputs. ${status.nextStep}`,
@@ -94,35 +97,33 @@ export function* upstreamGroupStatus(
 }
 
 /** Describes what may go wrong, depending on facts that the gateway cannot see. */
-function takeoverWarnings(
-  groupId: string,
-  { members }: Inspection,
-  settings: GroupSettings,
-): readonly string[] {
+function takeoverWarnings({ members }: Inspection, context: Context): readonly string[] {
+  const { settings } = context;
   const hasStandbys = members.some(({ assignment }) => assignment.standbyTasks.length > 0);
   const hasTags = members.some(({ subscription }) => subscription.clientTags.length > 0);
   return [
     ...(hasStandbys && settings.numStandbyReplicas === 0 ? [STANDBY_WARNING] : []),
     ...(hasTags && settings.rackAwareAssignmentTags.length === 0 ? [TAGS_WARNING] : []),
     ...(members.some(({ instanceId }) => instanceId !== null) ? [STATIC_WARNING] : []),
-    ...sessionWarnings(groupId, members, settings),
+    ...sessionWarnings(members, context),
   ];
 }
 
 /** A short session timeout is not carried over, because a takeover has risks that an operator must accept. */
 function sessionWarnings(
-  groupId: string,
   members: Inspection['members'],
-  { sessionTimeoutMs, takeoverTimeoutMs }: GroupSettings,
+  { groupId, settings, allowsTakeovers }: Context,
 ): readonly string[] {
+  const { sessionTimeoutMs, takeoverTimeoutMs } = settings;
   const shortestMs = members.reduce(
     (least, member) => Math.min(least, member.sessionTimeoutMs),
     DEFAULT_TIMEOUTS.sessionTimeoutMs,
   );
   const isLost = shortestMs < Math.min(sessionTimeoutMs, DEFAULT_TIMEOUTS.sessionTimeoutMs);
   if (!isLost || takeoverTimeoutMs > 0) return [];
+  const advice = allowsTakeovers ? ` ${takeoverAdvice(groupId, shortestMs)}` : '';
   return [
-    `The members' session timeout of ${shortestMs / 1000} s does not apply after the migration, so a failed host will pause its tasks for ${sessionTimeoutMs / 1000} s. ${takeoverAdvice(groupId, shortestMs)}`,
+    `The members' session timeout of ${shortestMs / 1000} s does not apply after the migration, so a failed host will pause its tasks for ${sessionTimeoutMs / 1000} s.${advice}`,
   ];
 }
 

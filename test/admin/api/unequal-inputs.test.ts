@@ -23,6 +23,7 @@ describe('diagnosis of inputs with different partition counts', () => {
       `warning stalledTask: 0_2 on orders-1-t1 has left records uncommitted for at least 90 s and is 150 records behind in partition 2 of in, from offset 0; ${WAIT}; 1 other task is stalled too`,
     ]);
     expect(observed.advice[0]).to.match(/direct mode.* same partition count.* max.task.idle.ms=-1/);
+    expect(observed.advice[0]).to.include('auto.offset.reset must be earliest or latest');
     expect(observed.advice[0]).not.to.include('kill');
   });
 

@@ -42,7 +42,11 @@ const OBSERVED: ObservedMember = {
 };
 const REBALANCING = { isStable: false, protocolName: '' };
 
-function statusWith({ group, member, observed }: Changes, settings = GROUP_SETTINGS) {
+function statusWith(
+  { group, member, observed }: Changes,
+  settings = GROUP_SETTINGS,
+  allowsTakeovers = true,
+) {
   return runToCompletion(
     upstreamGroupStatus(
       {
@@ -55,7 +59,7 @@ function statusWith({ group, member, observed }: Changes, settings = GROUP_SETTI
         ...group,
       },
       new Map([['m', { ...OBSERVED, ...observed }]]),
-      { groupId: 'g', policy: 'upgrade', settings, blockers: [] },
+      { groupId: 'g', policy: 'upgrade', settings, allowsTakeovers, blockers: [] },
     ),
   );
 }
@@ -131,6 +135,7 @@ describe('the readiness of a classic group', () => {
       ],
     });
     expect(warnings({ memberAssignment })).to.include('different partition counts (in=2, table=1)');
+    expect(warnings({ memberAssignment })).to.match(/idle.ms=-1.* earliest or latest/);
     expect(statusWith({ member: { memberAssignment } })).to.deep.include({
       blockers: [],
       hasUnequalInputs: true,
@@ -149,6 +154,13 @@ describe('the readiness of a classic group', () => {
     expect(warnings(45_000, { sessionTimeoutMs: 60_000 })).to.deep.equal([]);
     expect(warnings(10_000, { takeoverTimeoutMs: 10_000 })).to.deep.equal([]);
     expect(warnings(10_000, { sessionTimeoutMs: 10_000 })).to.deep.equal([]);
+  });
+
+  it('names no command for failures if the server allows no takeovers', () => {
+    const join = { isStreams: true, sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 300_000 };
+    expect(statusWith({ observed: { join } }, GROUP_SETTINGS, false).warnings).to.deep.equal([
+      "The members' session timeout of 10 s does not apply after the migration, so a failed host will pause its tasks for 45 s.",
+    ]);
   });
 
   it('warns that standbys would be lost', () => {
