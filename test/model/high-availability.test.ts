@@ -136,6 +136,8 @@ describe('several instances under random faults', () => {
 
   for (const [id, scenario, fault, seed] of [
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 1794],
+    // The member has reconnected, but has yet to repeat its first heartbeat.
+    ['lateLeave', 'instances', ['resubscription', 'reset connections'], 509],
     ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 21],
     ['forgottenReader', 'topics', undefined, 435],
     ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 280],
@@ -145,7 +147,7 @@ describe('several instances under random faults', () => {
     readonly string[] | undefined,
     number,
   ])[]) {
-    it(`count ${id} after ${fault?.join(' and ') ?? 'random faults'}`, async () => {
+    it(`count ${id} after ${fault?.join(' and ') ?? 'random faults'} (seed ${seed})`, async () => {
       const { violations, excuses } = await randomRun({ scenario, ...(fault && { fault }) }, seed);
       expect([...violations]).to.deep.equal([]);
       expect(excuses).to.have.property(id);

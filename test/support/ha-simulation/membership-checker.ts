@@ -1,5 +1,7 @@
 import { disconnectTimeoutOf } from '../../../machines/model/timing.ts';
 import type { CurrentAssignmentRecord } from '../../../machines/state/records.ts';
+import type { IncomingConnection } from '../../../src/server/dispatch.ts';
+import { isAbandoned } from '../../../src/server/heartbeat-connections.ts';
 import type { ExceptionId } from '../exceptions.ts';
 import { MEMBER_HEARTBEAT_MS, REBALANCE_TIMEOUT_MS } from './parameters.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
@@ -13,6 +15,10 @@ type Contact = {
   answeredAtMs: number;
   unanswered: number;
   joins: number;
+  /** The connection of the latest heartbeat or join. */
+  connectionId: number;
+  /** When the member last had a connection. The first heartbeat on a new one must be repeated, so it does not count. */
+  connectedAtMs: number;
 };
 type History = {
   readonly member: StreamsMember;
@@ -43,14 +49,20 @@ export class MembershipChecker {
   }
 
   /** Notes that a heartbeat has reached its shard's owner. Returns the function that notes its response. */
-  arrived(memberId: string, epoch: number, instance: SimulatedInstance): () => void {
+  arrived(
+    memberId: string,
+    epoch: number,
+    instance: SimulatedInstance,
+    connection: IncomingConnection,
+  ): () => void {
     const { time } = this.#world;
     const history = this.#histories.get(memberId);
     if (history === undefined) return () => {};
     const { member, contacts } = history;
     if (epoch < 0 || (epoch > 0 && epoch < member.memberEpoch)) {
-      const { joins = 0, arrivedAtMs = 0 } = contacts.get(instance) ?? {};
-      if (epoch < 0 && joins === 1 && member.client.hasClosedSince(arrivedAtMs - TOLERANCE_MS))
+      const { joins = 0, connectedAtMs = 0 } = contacts.get(instance) ?? {};
+      const isDisconnected = member.client.hasClosedSince(connectedAtMs - TOLERANCE_MS);
+      if (epoch < 0 && joins === 1 && isDisconnected && !isAbandoned(connection))
         history.ambiguousLeaveAtMs = time.nowMs;
       history.outdatedAtMs = time.nowMs;
       return () => {};
@@ -61,8 +73,12 @@ export class MembershipChecker {
       answeredAtMs: 0,
       unanswered: 0,
       joins: 0,
+      connectionId: connection.id,
+      connectedAtMs: 0,
     };
     contacts.set(instance, contact);
+    if (contact.connectionId === connection.id) contact.connectedAtMs = time.nowMs;
+    contact.connectionId = connection.id;
     if (contact.arrivedAtMs < time.nowMs - TOLERANCE_MS) contact.previousAtMs = contact.arrivedAtMs;
     contact.arrivedAtMs = time.nowMs;
     contact.unanswered++;
