@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
+import { NOTABLE_PAUSE_MS } from '../../src/console/views/timeline/part-text.ts';
 import type { Timeline } from '../../src/history/timeline/types.ts';
 import { WAIT } from '../interop/direct/rollout.ts';
 import { useCluster } from '../interop/direct/use-cluster.ts';
@@ -35,8 +36,13 @@ describe('the trial in docs/getting-started.md, with a slowed restoration', func
 describe('the trial in docs/getting-started.md, with a restoration of a few seconds', function () {
   followTrial(this, BRIEF, ({ stop, stopInOutput, drain }) => {
     expect(Math.max(...stopInOutput)).to.be.above(3_000);
-    for (const [task, ms] of stop.entries())
-      expect(ms, `the pause of task ${task}`).to.be.closeTo(stopInOutput[task] ?? 0, 1_500);
+    expect(Math.max(...stop)).to.be.closeTo(Math.max(...stopInOutput), 1_500);
+    for (const [task, ms] of stop.entries()) {
+      const outputMs = stopInOutput[task] ?? expect.fail(`Task ${task} has no output`);
+      // The first tasks can be restored before the first report. The timeline then says "at least".
+      if (ms < NOTABLE_PAUSE_MS) expect(ms, `the bound of task ${task}`).to.be.at.most(outputMs);
+      else expect(ms, `the pause of task ${task}`).to.be.closeTo(outputMs, 1_500);
+    }
     expect(Math.max(...drain)).to.be.below(Math.max(...stop) / 2);
   });
 });

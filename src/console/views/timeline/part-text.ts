@@ -3,7 +3,7 @@ import type { TimelineMark, TimelinePart } from '../../../history/timeline/types
 import { formatDuration } from '../../lib/format.ts';
 
 /** Most of a shorter pause is the client's own work, which Headgate does not see. */
-const NOTABLE_PAUSE_MS = 1_000;
+export const NOTABLE_PAUSE_MS = 1_000;
 
 export const MARK_SYMBOLS: Readonly<Record<TimelineMark['kind'], string>> = {
   join: '▲',
