@@ -138,6 +138,8 @@ describe('several instances under random faults', () => {
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 1794],
     // The member has reconnected, but has yet to repeat its first heartbeat.
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 509],
+    // The group's new owner has yet to hear from the member.
+    ['lateLeave', 'topics', undefined, 2149],
     ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 21],
     ['forgottenReader', 'topics', undefined, 435],
     ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 280],

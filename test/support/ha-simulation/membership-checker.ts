@@ -60,9 +60,7 @@ export class MembershipChecker {
     if (history === undefined) return () => {};
     const { member, contacts } = history;
     if (epoch < 0 || (epoch > 0 && epoch < member.memberEpoch)) {
-      const { joins = 0, connectedAtMs = 0 } = contacts.get(instance) ?? {};
-      const isDisconnected = member.client.hasClosedSince(connectedAtMs - TOLERANCE_MS);
-      if (epoch < 0 && joins === 1 && isDisconnected && !isAbandoned(connection))
+      if (epoch < 0 && !isAbandoned(connection) && mayHaveReconnected(history, instance))
         history.ambiguousLeaveAtMs = time.nowMs;
       history.outdatedAtMs = time.nowMs;
       return () => {};
@@ -169,4 +167,12 @@ export class MembershipChecker {
     );
     return time.nowMs > dueMs + TOLERANCE_MS;
   }
+}
+
+/** Whether the instance knows no open connection of the member, and has not seen it join twice. A load forgets both. */
+function mayHaveReconnected({ member, contacts }: History, instance: SimulatedInstance): boolean {
+  const contact = contacts.get(instance);
+  if (contact === undefined || contact.connectedAtMs < instance.loadedAtMs(member.groupId))
+    return true;
+  return contact.joins < 2 && member.client.hasClosedSince(contact.connectedAtMs - TOLERANCE_MS);
 }
