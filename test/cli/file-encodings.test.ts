@@ -12,9 +12,12 @@ import { loadClientProperties } from '../../src/config/client-properties.ts';
 import { parseKeyFile } from '../../src/security/client-keys/key-file.ts';
 import { readTrustStore } from '../../src/security/keystore/read-store.ts';
 import { ReloadingFiles } from '../../src/security/reloading-files.ts';
+import { openTlsContext } from '../../src/server/security/listener/tls-context.ts';
 import { parseAcls } from '../../src/server/security/standalone/acl-file.ts';
 import { createUserLine, parseUsers } from '../../src/server/security/standalone/users-file.ts';
 import { FakeIo } from '../support/fake-io.ts';
+import { ManualClock } from '../support/manual-clock.ts';
+import { RecordingLogger } from '../support/recording-logger.ts';
 import { createAuthority } from '../support/security/certificates.ts';
 
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
@@ -220,6 +223,29 @@ describe('file encodings', () => {
     expect(() => readTrustStore(utf16(cert))).to.throw('UTF-16 without a byte order mark');
     expect(parseKeyFile(utf16(cert)).problem).to.contain('UTF-16 without a byte order mark');
   });
+
+  for (const line of [
+    '-----BEGIN\xa0CERTIFICATE-----',
+    '-----BEGIN CERTIFIC\xc4TE-----',
+    '\xa0-----BEGIN CERTIFICATE-----',
+    '----BEGIN CERTIFICATE-----',
+    '',
+  ]) {
+    it(`does not skip a PEM block that begins with ${JSON.stringify(line)}`, async () => {
+      const authority = createAuthority();
+      const { cert, key } = authority.issue('orders');
+      const damaged = latin1(cert + authority.cert.replace(/.*/, line));
+      expect(() => readTrustStore(damaged)).to.throw('it is damaged');
+      expect(parseKeyFile(damaged).problem).to.contain('It is damaged');
+      const keyFile = `${file}.key`;
+      writeFileSync(keyFile, key + cert);
+      const dependencies = { clock: new ManualClock(Date.now()), log: new RecordingLogger() };
+      for (const files of [{ certificateFile: file }, { certificateFile: keyFile, caFile: file }]) {
+        const open = () => openTlsContext({ keyFile, ...files }, dependencies);
+        expect(await outcome(damaged, open)).to.contain('whose BEGIN line is damaged');
+      }
+    });
+  }
 
   it('rejects a password from a terminal that does not send UTF-8', async () => {
     Object.assign(io, { promptPassword: async () => 'h\ufffdnter2' });

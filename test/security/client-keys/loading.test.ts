@@ -224,6 +224,17 @@ describe('the directory of client keys', () => {
     expect(expiries).to.deep.equal([orders, shorter].map(expiryOf));
   });
 
+  it("keeps a key's chain if an invalid byte hides the issuer's certificate", async () => {
+    const issuer = authority.intermediate('Issuer');
+    const billing = issuer.issue('billing');
+    write({ 'tls.crt': billing.cert + issuer.cert, 'tls.key': billing.key });
+    await open();
+    write({ 'tls.crt': Buffer.from(billing.cert + issuer.cert.replace(' ', '\xa0'), 'latin1') });
+    await until('the damage', () => keys.current.isStale(clock.nowMs()));
+    expect(problems()).to.include('tls.crt: It is damaged or incomplete');
+    expect(keyOf(billing)?.chain).to.have.length(2);
+  });
+
   it('removes a key although another file keeps changing', async () => {
     write({ 'orders.pem': pem(orders), log: '' });
     await open();

@@ -4,6 +4,7 @@ import { createSecureContext } from 'node:tls';
 import type { SettingName } from '../../../config/definitions.ts';
 import type { TlsFiles } from '../../../config/listener-security.ts';
 import type { SecretSource } from '../../../config/secret-source.ts';
+import { hasDamagedBeginLine } from '../../../security/keystore/pem.ts';
 import { type ReloadDependencies, ReloadingFiles } from '../../../security/reloading-files.ts';
 
 export type TlsMaterial = {
@@ -101,6 +102,8 @@ function asTrustAnchor(pem: string): string {
 
 /** Validates every certificate in a file and returns the first. */
 function parseCertificates(text: string, subject: string): X509Certificate {
+  if (hasDamagedBeginLine(text))
+    throw new Error(`${subject} has a PEM block whose BEGIN line is damaged. Replace the file.`);
   try {
     for (const [pem] of text.matchAll(PEM_CERTIFICATE)) new X509Certificate(pem);
     return new X509Certificate(text);
