@@ -285,6 +285,51 @@ describe('headgate config --check', function () {
     expect(faults).to.contain('it ended the process (exit code 3)');
   });
 
+  describe('with client keys', () => {
+    const pem = ({ key, cert }: TestIdentity) => key + cert;
+    const orders = (...validDays: [number, number]) => authority.issue('orders', { validDays });
+
+    function withKeys(files: Readonly<Record<string, string | Buffer>>): Settings {
+      const keys = join(folder, 'keys');
+      mkdirSync(keys);
+      for (const [name, contents] of Object.entries({ other: pem(identity), ...files }))
+        writeFileSync(join(keys, name), contents);
+      return {
+        ...tls(),
+        ...upstreamTls(),
+        'upstream.ssl.keystore.location': file(pem(identity)),
+        'admin.token': 'a-token-for-this-test',
+        'ssl.client.auth': 'required',
+        'ssl.ca.location': file(authority.cert),
+        'gateway.client.keys.dir': keys,
+      };
+    }
+
+    for (const [fault, contents] of Object.entries({
+      'is cut off': pem(orders(-1, 9)).slice(0, -100),
+      'is UTF-16 without a mark': Buffer.from(pem(orders(-1, 9)), 'utf16le'),
+      'lacks its private key': orders(-1, 9).cert,
+      'lacks its certificate': orders(-1, 9).key,
+      'has expired': pem(orders(-9, -1)),
+      'is not valid yet': pem(orders(1, 9)),
+    })) {
+      it(`fails for a key that ${fault}, and only warns without --check`, async () => {
+        const settings = withKeys({ orders: contents });
+        const { code, errors } = await config(settings, '--check');
+        expect(errors).to.contain(`could not connect: ${join(folder, 'keys/orders')}. Repair`);
+        expect(code).to.equal(1);
+        expect(await config(settings)).to.include({ code: 0 });
+      });
+    }
+
+    it('passes an expired and a future key beside the valid one of their subject', async () => {
+      const [old, valid, next] = [orders(-9, -1), orders(-1, 9), orders(8, 20)];
+      const settings = withKeys({ old: pem(old), valid: pem(valid), next: pem(next) });
+      const { code, errors } = await config(settings, '--check');
+      expect(code, errors).to.equal(0);
+    });
+  });
+
   it('contacts no broker', async () => {
     const { code, errors } = await config(gateway(), '--check');
     expect({ code, brokerContacts }, errors).to.deep.equal({ code: 0, brokerContacts: 0 });

@@ -44,6 +44,16 @@ export function clientKeyFiles(
   };
 }
 
+/** Returns the files that a server which starts now would skip, so that their clients cannot connect. */
+export async function findUnusableKeyFiles(
+  directory: string,
+  nowMs: number,
+): Promise<readonly string[]> {
+  const scanner = new KeyDirectory(directory);
+  await scanner.scan();
+  return new KeyTable(scanner.files, nowMs).unusableFiles(nowMs);
+}
+
 export function clientKeyFinder(
   directory: string,
   table: { readonly current: KeyTable },

@@ -75,6 +75,14 @@ export class KeyTable {
     return this.#kept.some((key) => this.find(key.names, nowMs) === key);
   }
 
+  /** Returns the faulty files, except those of a subject that has a valid key, as during a renewal. */
+  unusableFiles(nowMs: number): readonly string[] {
+    const served = [...this.#keys].flatMap(([names, keys]) =>
+      this.find(names, nowMs) ? keys : [],
+    );
+    return [...new Set(this.problems.keys()).difference(new Set(served.map(({ file }) => file)))];
+  }
+
   /** Returns the subject that is the first to have no valid key, and the time from which it has none. */
   firstExpiry(nowMs: number): { readonly names: string; readonly atMs: number } | undefined {
     const expiries = [...this.#keys].map(([names, [last]]) => {
