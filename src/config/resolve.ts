@@ -32,7 +32,7 @@ import {
   securityProblems,
 } from './security-checks.ts';
 import { isClientSetting } from './settings/upstream-security.ts';
-import { syntaxHints } from './syntax-hints.ts';
+import { dataDirSyntaxIssues, syntaxHints } from './syntax-hints.ts';
 import { describeUnknownSetting, ignoredSettingWarnings } from './unused-settings.ts';
 import { resolveUpstreamSecurity } from './upstream-security.ts';
 
@@ -115,6 +115,7 @@ export function resolveConfig(input: ConfigInput): {
   for (const [name, entry] of upstream.parsed) entries.set(name, entry);
   const values = resolveValues(entries);
   issues.push(...conflictIssues(values, entries));
+  if (values.store === 'level') issues.push(...dataDirSyntaxIssues(entries.get('data.dir')));
   if (opensPorts) issues.push(...securityIssues(values, entries, ignored));
   if (issues.length > 0) throw new ConfigError(issues);
   const config = buildConfig(values, {

@@ -61,7 +61,7 @@ const FILES = `## Configuration files
 Save the file as UTF-8, or as UTF-16 with a byte order mark. Only comments and ignored settings may contain invalid bytes.
 Address lists accept a \`PLAINTEXT://\` prefix and a trailing comma.
 
-These values are valid Java syntax but rarely mean what was intended, so Headgate warns about them:
+These values are valid Java syntax but rarely mean what was intended, so Headgate warns about them, and creates no \`data.dir\` with such a name:
 
 | Value | How it is read |
 |---|---|

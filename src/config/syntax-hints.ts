@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs';
+import type { ConfigIssue } from './config-error.ts';
 import type { Entry } from './entries.ts';
 
 const HINTS: readonly (readonly [RegExp, string])[] = [
@@ -17,4 +19,16 @@ export function syntaxHints({ text, property }: Entry): readonly string[] {
     hints.push('a backslash starts an escape sequence, so write "\\\\" or "/" in a path');
   }
   return hints;
+}
+
+/**
+ * Refuses to create a data directory whose name has such syntax. For example, `$VOLUME/data` would
+ * put the store below the working directory, which a container loses. A directory that exists may
+ * hold a store, so it gets only the hint.
+ */
+export function dataDirSyntaxIssues(entry: Entry | undefined): readonly ConfigIssue[] {
+  const [hint] = entry === undefined ? [] : syntaxHints(entry);
+  if (entry === undefined || hint === undefined || existsSync(entry.text.trim())) return [];
+  const reason = `${hint}, so the store would be created in the wrong place. Write the plain path. If this name is intended, create the directory first.`;
+  return [{ key: entry.key, location: entry.location, actual: null, reason }];
 }

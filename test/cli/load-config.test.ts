@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { groupConfigs } from '../../machines/config/group-configs.ts';
@@ -125,13 +125,39 @@ describe('configuration syntax', () => {
     expect(values).to.include({ port: '7', 'admin.port': '10093' });
   });
 
-  for (const value of ['~/a', '"a"', `\${env:A}`, 'C:\\temp\\new', 'a # b']) {
-    it(`warns about the value ${value}`, async () => {
-      expect((await load(`data.dir=${value}`)).errors).to.match(
+  for (const value of [
+    '~/a',
+    '"a"',
+    `\${env:A}`,
+    'C:\\temp\\new',
+    'a # b',
+    '$VOLUME/a',
+    '%DATA%',
+    'a;',
+  ]) {
+    it(`creates no data directory ${value}, and only warns if the store is elsewhere`, async () => {
+      const { code, errors } = await load(`data.dir=${value}`);
+      expect(errors).to.match(/data.dir \(FILE, line 1\): .* created in the wrong place/);
+      expect(code).to.equal(2);
+      expect((await load(`data.dir=${value}\nstore=memory`)).errors).to.match(
         /^Check data.dir \(FILE, line 1\): /,
       );
     });
   }
+
+  it('refuses such a data directory from a flag or a variable too', async () => {
+    expect(await load('', ['--data-dir=~/a'])).to.include({ code: 2 });
+    expect(await load('', [], { HEADGATE_DATA_DIR: '$(VOLUME)/a' })).to.include({ code: 2 });
+  });
+
+  it('only warns about such a data directory if it exists', () =>
+    inTemporaryFolder(async (parent) => {
+      const dataDir = join(parent, '$VOLUME');
+      mkdirSync(dataDir);
+      const { code, errors } = await load(`data.dir=${dataDir}`);
+      expect(errors).to.match(/^Check data.dir \(FILE, line 1\): /);
+      expect(code).to.equal(0);
+    }));
 
   it('accepts a PLAINTEXT prefix and a trailing comma, but no other protocol', async () => {
     const { values } = await load('', ['--upstream', 'PLAINTEXT://a:1, b:2,']);
