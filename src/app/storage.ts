@@ -6,7 +6,7 @@ import type { Config, UpstreamConfig } from '../config/config.ts';
 import { sleep, systemClock } from '../lib/clock.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import { ConfigOverrides } from '../store/config-overrides.ts';
-import { type Identity, loadIdentity, loadStoreId } from '../store/identity.ts';
+import { type Identity, loadIdentity, loadStoreId, readIdentityRecord } from '../store/identity.ts';
 import type { JournalReader } from '../store/journal/journal-reader.ts';
 import { StoreConnections } from '../store/kafka/connections.ts';
 import { readAsLevelEntries } from '../store/kafka/export-store.ts';
@@ -21,6 +21,7 @@ import { defaultLevelLogBounds, LevelLog } from '../store/level/level-log.ts';
 import { MemoryKeyValues } from '../store/memory-key-values.ts';
 import { streamBackup } from '../store/recovery/backup.ts';
 import { encodeBackup } from '../store/recovery/backup-format.ts';
+import { StoreError } from '../store/store-error.ts';
 import { StoredAddresses } from '../store/stored-addresses.ts';
 import { StoredCluster } from '../store/stored-cluster.ts';
 
@@ -91,7 +92,9 @@ async function openKafkaStorage(
   signal?.addEventListener('abort', disconnect);
   try {
     const clusterId = await brokers.connect(signal);
-    const store = await openKafkaStore(client, config.journal, log);
+    const store = await openKafkaStore(client, config.journal, log, () =>
+      refuseUnimportedStore(config, clusterId),
+    );
     const { keyValues } = store;
     return {
       ...store,
@@ -118,6 +121,23 @@ async function openKafkaStorage(
   } finally {
     signal?.removeEventListener('abort', disconnect);
   }
+}
+
+/**
+ * Rejects if the data directory holds a gateway's store of this cluster. A new Kafka store would lack
+ * its groups and configs, and no import is possible once that store has state of its own.
+ */
+async function refuseUnimportedStore({ store, shards }: Config, clusterId: string): Promise<void> {
+  const folder = store.dataDir;
+  // The inspection fails for a store that has been imported, and an unreadable one is no evidence.
+  const identity = await inspectStore({ folder, shardCount: shards.count })
+    .then(readIdentityRecord)
+    .catch(() => undefined);
+  if (identity?.upstream !== clusterId) return;
+  throw new StoreError(
+    'misconfigured',
+    `Cannot start a new store with store=kafka: ${folder} holds this cluster's groups and their configs, which it would lack. Move them with "headgate store import". To start without them, set another data.dir.`,
+  );
 }
 
 /** An operator who sets `store=kafka` without an import would otherwise miss the lost configs. */

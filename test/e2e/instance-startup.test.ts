@@ -3,6 +3,7 @@ import type { InstancesResponse } from '../../src/admin/api/types.ts';
 import { FakeIo } from '../support/fake-io.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { freePorts } from '../support/oracle.ts';
+import { startInProcess } from '../support/server/in-process-server.ts';
 import { inTemporaryFolder } from '../support/temporary-folder.ts';
 
 const OTHER_SECRET = { 'ha.peer.secret': 'a-different-peer-secret' };
@@ -87,6 +88,29 @@ describe('a starting instance', () => {
       expect(warnings()).not.to.include('headgate store import');
       await deployment.start({ 'data.dir': folder });
       expect(warnings()).to.include('headgate store import');
+    }));
+
+  it("starts no new store beside a gateway's store until that has been imported", () =>
+    inTemporaryFolder(async (folder) => {
+      const settings = { 'data.dir': folder };
+      await (await deployment.start({ ...settings, store: 'level' })).stop();
+      // The first refusal leaves an empty state topic behind.
+      for (const attempt of ['first', 'second'])
+        expect(await outcomeOf(settings), attempt).to.include(`${folder} holds this cluster's`);
+      const flags = Object.entries({ ...deployment.settings, ...settings }).map(
+        (pair) => `--set=${pair.join('=')}`,
+      );
+      const io = new FakeIo();
+      expect(await io.run('store', 'import', ...flags), io.errors).to.equal(0);
+      expect(await outcomeOf(settings)).to.equal('started');
+      expect(await outcomeOf({ ...settings, 'ha.name': 'another' })).to.equal('started');
+    }));
+
+  it('starts a new store beside that of a standalone trial', () =>
+    inTemporaryFolder(async (folder) => {
+      const settings = { store: 'level', 'data.dir': folder };
+      await (await startInProcess(settings, { processMetrics: false })).stop();
+      expect(await outcomeOf({ 'data.dir': folder })).to.equal('started');
     }));
 
   it('keeps the broker ports after an import, with a setting that names no host', () =>

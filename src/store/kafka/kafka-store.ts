@@ -44,11 +44,14 @@ const BROKER_CONFIG_POLL_MS = 5_000;
  *
  * Only a new store is refused for its topics' configs. For one that is in use, a refusal would add
  * an outage to the risk, so it gets warnings.
+ *
+ * @param checkNewStore Runs only if no instance has used the store yet. Its rejection ends the start.
  */
 export async function openKafkaStore(
   client: StoreClient,
   journalBounds: JournalBounds,
   log: Log,
+  checkNewStore?: () => Promise<void>,
 ): Promise<KafkaStore> {
   const { stateTopic, journalTopic, defaultStoreId } = client.names;
   const { hasState, hasJournal, brokerCount } = await findTopics(client);
@@ -63,6 +66,7 @@ export async function openKafkaStore(
   const firstShard = new ShardSnapshot(client, FIRST_SHARD);
   const { claim, failure } = await identifyStore(client, firstShard);
   const isNew = claim === undefined && failure === undefined;
+  if (isNew) await checkNewStore?.();
   if (claim === undefined) await requireExactPartitionCount(client);
   if (isNew) await validateTopic(client, stateTopic);
   if (!hasJournal) {
