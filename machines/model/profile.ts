@@ -57,6 +57,8 @@ export type Behaviour = {
    * false, all fixed-size repartition topics in the topology are considered.
    */
   readonly fixedCountsPerCopartitionGroup: boolean;
+  /** Create a repartition topic for copartition groups whose counts conflict, although it fits only one. */
+  readonly createsMismatchedTopics: boolean;
   /** Require the active, standby and warm-up lists in a heartbeat to be disjoint. */
   readonly rejectOverlappingTasks: boolean;
   /** Require a positive RebalanceTimeoutMs on a join. If false, only -1 is rejected. */
@@ -149,6 +151,7 @@ export function resolveBehaviour(profile: Profile, switches: BehaviourSwitches =
     guardsState: kip,
     validateWholeTopology: kip,
     fixedCountsPerCopartitionGroup: kip,
+    createsMismatchedTopics: !kip,
     rejectOverlappingTasks: kip,
     rejectNonPositiveRebalanceTimeout: kip,
     repeatTasksUntilAcknowledged: kip,

@@ -68,7 +68,7 @@ export class RepartitionPlan {
     const commonFixedCount = this.#commonFixedCount();
     for (const set of this.#copartitionSets) {
       const conflict = commonCount(set.names, (name) => this.#givenCount(name));
-      if (typeof conflict === 'string' && set.groups.length > 1 && this.#alignGroupByGroup(set)) {
+      if (typeof conflict === 'string' && this.#mayConflict(set) && this.#alignGroupByGroup(set)) {
         this.toleratedMismatch ??= conflict;
         continue;
       }
@@ -155,6 +155,15 @@ export class RepartitionPlan {
       this.#sizes.set(name, size);
     }
     return undefined;
+  }
+
+  /**
+   * Whether overlapping groups may run with conflicting counts, although a join then misses matches.
+   * They may if their topics exist, so that neither a migration nor an upgrade stops an application.
+   */
+  #mayConflict({ names, groups }: CopartitionSet): boolean {
+    const hasRun = names.every((name) => this.#actualCount(name) !== undefined);
+    return groups.length > 1 && (hasRun || this.#behaviour.createsMismatchedTopics);
   }
 
   /**

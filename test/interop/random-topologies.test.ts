@@ -78,11 +78,17 @@ describe("random DSL topologies that Kafka's own classes have sized", function (
     }
   });
 
-  it("start without internal topics whenever they do on Kafka's coordinator", () => {
+  it("start without internal topics whenever they do on Kafka's coordinator, unless a join would miss matches", () => {
     for (const sample of samples) {
       if (sample.broker === null) continue;
-      const created = toCreate(configure(sample, {}));
+      const configured = configure(sample, {});
+      if (configured.problem?.status === 'INCORRECTLY_PARTITIONED_TOPICS') {
+        expect(isValid(sample, sample.broker), label(sample)).to.equal(false);
+        continue;
+      }
+      const created = toCreate(configured);
       expect(configure(sample, created).problem, label(sample)).to.equal(undefined);
+      expect(isValid(sample, created), label(sample)).to.equal(true);
     }
   });
 

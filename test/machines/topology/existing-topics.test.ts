@@ -151,8 +151,19 @@ describe('copartition groups that share a repartition topic', () => {
     expect(problem).to.equal(undefined);
   });
 
-  it('are aligned group by group, as in Kafka, if their source topics differ', () => {
-    const configured = configure(TWO_TABLES, { in: 6, a: 1, b: 4 });
+  it('get no topics with which a join would miss matches', () => {
+    for (const existing of [{}, { other: 1 }, { shared: 4 }]) {
+      const configured = configure(TWO_TABLES, { in: 6, a: 1, b: 4, ...existing });
+      expect(configured.problem).to.deep.include({
+        status: 'INCORRECTLY_PARTITIONED_TOPICS',
+        detail: MISMATCH,
+      });
+      expect(configured.missingInternalTopics).to.deep.equal([]);
+    }
+  });
+
+  it('are aligned group by group in the kafka profile, if their source topics differ', () => {
+    const configured = configure(TWO_TABLES, { in: 6, a: 1, b: 4 }, 'kafka');
     expect(sizesOf(configured).missing).to.deep.equal({ other: 1, shared: 4 });
     expect(configured.toleratedMismatch).to.equal(MISMATCH);
   });
