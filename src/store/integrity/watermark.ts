@@ -1,4 +1,4 @@
-import { constants, readdirSync, statSync, writeSync } from 'node:fs';
+import { constants, fstatSync, readdirSync, statSync, writeSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32c } from '../../wire/crc32c.ts';
@@ -74,6 +74,15 @@ export class Watermark {
     writeSync(this.#file.fd, contents, 0, FILE_BYTES, 0);
   }
 
+  /**
+   * Whether the folder is still the one that was opened. The logs cannot tell, because LevelDB
+   * replaces them, and another store's log can have any number.
+   */
+  isInFolder(): boolean {
+    const named = statSync(join(this.#folder, WATERMARK_FILE), { throwIfNoEntry: false });
+    return named !== undefined && named.ino === fstatSync(this.#file.fd).ino;
+  }
+
   async close(): Promise<void> {
     // If the sync fails, the previous contents are still a valid lower bound.
     await this.#file.sync().catch(() => undefined);
@@ -86,6 +95,7 @@ export class Watermark {
     const known = this.#endOf(written.logNumber);
     const isSameFile = known.inode === written.inode;
     if (isSameFile && known.bytes > written.bytes) return known;
+    if (!this.isInFolder()) throw new LostLogError();
     const newest = this.#endOfNewestLog();
     // LevelDB starts a log just before it writes to it, so an empty one belongs to another store.
     if (newest.logNumber > written.logNumber && newest.bytes > 0) return newest;
@@ -94,22 +104,13 @@ export class Watermark {
   }
 
   #endOfNewestLog(): LogEnd {
-    return this.#endOf(Math.max(0, ...fileNumbers(listFolder(this.#folder), 'log')));
+    return this.#endOf(Math.max(0, ...fileNumbers(readdirSync(this.#folder), 'log')));
   }
 
   #endOf(logNumber: number): LogEnd {
     const path = join(this.#folder, fileName(logNumber, 'log'));
     const stats = statSync(path, { throwIfNoEntry: false });
     return { logNumber, bytes: stats?.size ?? 0, inode: stats?.ino };
-  }
-}
-
-function listFolder(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw error;
   }
 }
 

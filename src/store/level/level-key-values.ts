@@ -144,8 +144,8 @@ export class LevelKeyValues implements KeyValues {
   async write(changes: readonly Change[], options: { readonly sync: boolean }): Promise<void> {
     this.#throwIfClosed();
     await this.#writes.run(async () => {
-      if (this.#loss !== undefined) this.#rethrowAs('write')(this.#loss);
       await this.#repair();
+      if (this.#loss !== undefined) this.#rethrowAs('write')(this.#loss);
       await this.#writeAll(this.#level, changes, options).catch((thrown) => {
         this.#failedWrite = changes;
         return this.#rethrowAs('write')(thrown);
@@ -167,6 +167,10 @@ export class LevelKeyValues implements KeyValues {
   async #repair(): Promise<void> {
     if (this.#failedWrite === undefined || this.#loss !== undefined) return;
     try {
+      if (!this.#watermark.isInFolder()) {
+        this.#loss = new LostLogError();
+        return;
+      }
       this.#undo ??= await readUndoChanges(this.#level, this.#failedWrite);
       await this.#level.close();
       this.#level = await this.#reopenAndUndo(this.#undo);

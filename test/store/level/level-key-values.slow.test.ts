@@ -171,6 +171,16 @@ describe('a LevelKeyValues whose files disappear', () => {
       await createStore(`${folder}.new`, [[HEADER_KEY, encodeHeader(50)]]);
       await rename(`${folder}.new`, folder);
     },
+    async 'a store with a later log takes its place'(folder) {
+      // Each start begins a log with a higher number.
+      await repeatedly(async () => {
+        const other = await LevelKeyValues.open({ folder: `${folder}.other`, shardCount: 50 });
+        await put(other, 9);
+        await other.close();
+      }, 3);
+      await rename(folder, `${folder}.old`);
+      await rename(`${folder}.other`, folder);
+    },
   };
 
   for (const [mishap, cause] of Object.entries(MISHAPS)) {
@@ -206,6 +216,23 @@ describe('a LevelKeyValues whose files disappear', () => {
         expect(await rejectionOf(put(store, byte))).to.be.instanceOf(StoreError);
       expect(await rejectionOf(access(join(folder, 'CURRENT')))).to.include({ code: 'ENOENT' });
       await store.close();
+    }));
+
+  it('does not undo a failed write in a backup that was restored in its place', () =>
+    inTemporaryFolder(async (parent) => {
+      const folder = join(parent, 'store');
+      const store = await LevelKeyValues.open({ folder, shardCount: 50 });
+      await put(store, 0, Buffer.alloc(5 * 1024 * 1024));
+      await remove(folder);
+      await rejectionOf(put(store, 1));
+      const entry = [Buffer.of(0x10, 1), Buffer.from('restored')] as const;
+      await createStore(`${folder}.new`, [[HEADER_KEY, encodeHeader(50)], entry]);
+      await rename(`${folder}.new`, folder);
+      const before = await readFiles(folder);
+      for (const byte of [2, 3])
+        expect(String(await rejectionOf(put(store, byte)))).to.include('moved or replaced');
+      await store.close();
+      expect(await readFiles(folder)).to.deep.equal(before);
     }));
 
   it('does not mistake the logs that LevelDB itself replaces for a loss', () =>
