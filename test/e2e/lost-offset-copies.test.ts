@@ -147,6 +147,23 @@ describe('a copy of offsets that cannot be written', function () {
     expect(errors).to.match(oneLine('disk/undo.csv', FULL));
   });
 
+  for (const [path, redirection] of [
+    ['undo.csv', '--export >undo.csv'],
+    ['/dev/stdout', '>undo.csv'],
+    ['undo.csv', '2>undo.csv'],
+  ]) {
+    it(`refuses the undo file ${path} with ${redirection}, which would overwrite it`, async () => {
+      const { code, errors } = await shell(
+        `headgate ${RESET} --export-undo ${path} ${redirection}`,
+      );
+      expect(await committed()).to.deep.equal(OFFSETS);
+      expect(errors + read('undo.csv')).to.match(
+        oneLine(`${path}`, "the command's output is redirected to it.*"),
+      );
+      expect(code).to.equal(1);
+    });
+  }
+
   const SPY = 'OPTIONS="--import=$SYNC_SPY";';
 
   it('stops a change if the sync fails', async () => {

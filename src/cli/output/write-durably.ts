@@ -1,6 +1,6 @@
 /** Writes text that must survive a power loss, because the next step destroys the original. */
 
-import { fstatSync, fsync, writeFileSync } from 'node:fs';
+import { fstatSync, fsync, type Stats, writeFileSync } from 'node:fs';
 import { type FileHandle, lstat, open, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
@@ -36,6 +36,10 @@ export async function saveDurably(path: string, text: string): Promise<boolean> 
     await writeFile(path, text);
     return true;
   }
+  if (existing !== undefined && receivesOutput(existing))
+    throw new Error(
+      "the command's output is redirected to it, and would overwrite it. Name another file",
+    );
   if (existing !== undefined && existing.size > 0) {
     await using file = await open(path);
     if (existing.size !== Buffer.byteLength(text) || (await file.readFile('utf8')) !== text)
@@ -54,6 +58,12 @@ export async function saveDurably(path: string, text: string): Promise<boolean> 
     await (isPrepared ? file.truncate() : rm(path));
     throw error;
   }
+}
+
+function receivesOutput(file: Stats): boolean {
+  return [process.stdout, process.stderr]
+    .map(({ fd }) => fstatSync(fd))
+    .some(({ dev, ino }) => dev === file.dev && ino === file.ino);
 }
 
 async function syncFile(file: FileHandle, path: string): Promise<void> {
