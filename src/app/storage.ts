@@ -93,7 +93,7 @@ async function openKafkaStorage(
   try {
     const clusterId = await brokers.connect(signal);
     const store = await openKafkaStore(client, config.journal, log, () =>
-      refuseUnimportedStore(config, clusterId),
+      refuseUnimportedStore(config.store.dataDir, clusterId),
     );
     const { keyValues } = store;
     return {
@@ -127,10 +127,9 @@ async function openKafkaStorage(
  * Rejects if the data directory holds a gateway's store of this cluster. A new Kafka store would lack
  * its groups and configs, and no import is possible once that store has state of its own.
  */
-async function refuseUnimportedStore({ store, shards }: Config, clusterId: string): Promise<void> {
-  const folder = store.dataDir;
+async function refuseUnimportedStore(folder: string, clusterId: string): Promise<void> {
   // The inspection fails for a store that has been imported, and an unreadable one is no evidence.
-  const identity = await inspectStore({ folder, shardCount: shards.count })
+  const identity = await inspectStore({ folder })
     .then(readIdentityRecord)
     .catch(() => undefined);
   if (identity?.upstream !== clusterId) return;

@@ -106,6 +106,14 @@ describe('a starting instance', () => {
       expect(await outcomeOf({ ...settings, 'ha.name': 'another' })).to.equal('started');
     }));
 
+  it("starts no new store beside a gateway's store with another shard count", () =>
+    inTemporaryFolder(async (folder) => {
+      const settings = { 'data.dir': folder };
+      const local = { ...settings, store: 'level', 'offsets.topic.num.partitions': '7' };
+      await (await deployment.start(local)).stop();
+      expect(await outcomeOf(settings)).to.include(`${folder} holds this cluster's`);
+    }));
+
   it('starts a new store beside that of a standalone trial', () =>
     inTemporaryFolder(async (folder) => {
       const settings = { store: 'level', 'data.dir': folder };

@@ -8,7 +8,7 @@ import { HEADER_KEY, keyOf, prefixes } from '../layout.ts';
 import { MemoryKeyValues } from '../memory-key-values.ts';
 import { damagedError, StoreError } from '../store-error.ts';
 import {
-  type CheckedOptions,
+  type HeaderOptions,
   requireUsableHeader,
   requireWritableStore,
   unreadableError,
@@ -24,7 +24,7 @@ const READ_ATTEMPTS_MAX = 5;
  * @returns A copy in memory that has only the store's identity.
  * @throws {@link StoreError} as opening would, except that the store is never `locked`.
  */
-export async function inspectStore(options: CheckedOptions): Promise<KeyValues> {
+export async function inspectStore(options: HeaderOptions): Promise<KeyValues> {
   const { folder } = options;
   if (!(await requireWritableStore(folder))) return new MemoryKeyValues();
   try {

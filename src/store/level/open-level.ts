@@ -21,6 +21,9 @@ export type CheckedOptions = {
   readonly log?: Log;
 };
 
+/** Without a shard count, a store may have any. */
+export type HeaderOptions = Omit<CheckedOptions, 'shardCount'> & { readonly shardCount?: number };
+
 /** Verifies the files, opens or creates the database, and validates its header. */
 export async function openChecked(options: CheckedOptions): Promise<OpenStore> {
   const { folder } = options;
@@ -117,7 +120,7 @@ async function checkHeader(level: Level, options: CheckedOptions): Promise<void>
 /** Checks the header of a database that is not empty. */
 export function requireUsableHeader(
   stored: Buffer | undefined,
-  { folder, shardCount, allowsMoved }: CheckedOptions,
+  { folder, shardCount, allowsMoved }: HeaderOptions,
 ): void {
   const header = stored && parseHeader(stored);
   if (header === undefined) {
@@ -138,7 +141,7 @@ export function requireUsableHeader(
       `Cannot open the store in ${folder}: it has format version ${header.format}, but this build supports up to ${FORMAT_VERSION}. Upgrade Headgate.`,
     );
   }
-  if (header.shards !== shardCount) {
+  if (shardCount !== undefined && header.shards !== shardCount) {
     throw new StoreError(
       'wrongShardCount',
       `Cannot open the store in ${folder}: it was created with offsets.topic.num.partitions=${header.shards}, not ${shardCount}. Restore the setting or use a different --data-dir.`,
