@@ -42,7 +42,7 @@ export function addStoreCommand(program: Command, io: CommandIo): void {
     .option('--config <file>', "the server's settings, for its shard count")
     .addOption(listOption('--set <key=value>', 'override a setting (repeatable)'))
     .action(async (from: string, to: string, flags: ConfigFlags) => {
-      const shardCount = loadConfig(flags, io).config.shards.count;
+      const shardCount = loadConfig(flags, io, { opensPorts: false }).config.shards.count;
       const { offsets, topics, overrides } = await salvageStore({ from, to, shardCount }).catch(
         rethrowAs(`salvage ${from}`),
       );

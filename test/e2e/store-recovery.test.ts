@@ -94,7 +94,9 @@ describe('headgate store with default settings', () => {
       expect(group.members).to.have.length(1);
 
       await runStore(2, 'salvage', path('data'), path('salvaged'));
-      await runStore(0, 'salvage', path('data'), path('salvaged'), '--accept-data-loss');
+      // The command opens no port, so it does not need the token from the server's environment.
+      const flags = ['--accept-data-loss', '--set', 'admin.host=0.0.0.0'];
+      await runStore(0, 'salvage', path('data'), path('salvaged'), ...flags);
       const salvaged = await HeadgateProcess.serveWithDefaults(path('salvaged')).ready();
       await joinGroup(salvaged, 'writer');
       expect(await commonOffset(salvaged)).to.be.within(10, offset);
