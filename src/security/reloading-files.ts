@@ -97,6 +97,11 @@ export class ReloadingFiles<T> {
     return this.#failure !== undefined;
   }
 
+  /** Reads the files now, and returns whether they have changed since the latest attempt to load them. */
+  hasPendingChange(): boolean {
+    return this.#differs(this.#readNow());
+  }
+
   onChange(listener: (value: T) => void): void {
     this.#listeners.add(listener);
   }
@@ -143,7 +148,7 @@ export class ReloadingFiles<T> {
   /** Reads the files now, unless they are being polled. This serves clients, which keep no timers. */
   refresh(warn?: (message: string) => void): void {
     if (this.#cancelPoll !== undefined) return;
-    const contents = new Map([...this.#attempted].map(readAgainSync));
+    const contents = this.#readNow();
     if (!this.#differs(contents)) return;
     this.#load(contents);
     if (this.#failure === undefined) return;
@@ -155,6 +160,10 @@ export class ReloadingFiles<T> {
   close(): void {
     this.#cancelPoll?.();
     this.#cancelPoll = undefined;
+  }
+
+  #readNow(): Contents {
+    return new Map([...this.#attempted].map(readAgainSync));
   }
 
   #differs(contents: Contents): boolean {

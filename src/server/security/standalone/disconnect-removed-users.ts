@@ -25,6 +25,8 @@ export function disconnectRemovedUsers(
     cancel();
     cancel = clock.after(REMOVAL_DELAY_MS, () => {
       if (users.isStale) return;
+      // A file that keeps changing is not loaded, so the version in use may be its empty start.
+      if (users.hasPendingChange()) return schedule();
       const principals = new Set(Array.from(users.current.keys(), principalOf));
       const detail = 'The user was removed from the users file, so its connection is closed.';
       gate.endSessions((principal) => !principals.has(principal), detail);

@@ -12,8 +12,11 @@ import { openSecureListener } from '../../../support/security/secure-listener.ts
 import { WireClient } from '../../../support/server/wire-client.ts';
 import { inTemporaryFolder } from '../../../support/temporary-folder.ts';
 
-/** The users file's new text, or null to delete it, and how long it stays so. */
-type Step = readonly [text: string | null, lastsMs: number];
+/**
+ * The users file's new text, or null to delete it, and how long it stays so. A text is not loaded
+ * if it does not settle, because the file changes again between two polls.
+ */
+type Step = readonly [text: string | null, lastsMs: number, settles?: boolean];
 
 describe('disconnectRemovedUsers()', () => {
   let alice: string;
@@ -47,10 +50,10 @@ describe('disconnectRemovedUsers()', () => {
           await client.take(2);
           clients.push(client);
         }
-        for (const [text, lastsMs] of steps) {
+        for (const [text, lastsMs, settles = true] of steps) {
           if (text === null) rmSync(file);
           else writeFileSync(file, text);
-          users.refresh();
+          if (settles) users.refresh();
           await server.clock.advance(lastsMs);
         }
         for (const client of clients) {
@@ -85,6 +88,19 @@ describe('disconnectRemovedUsers()', () => {
       [alice + bob, 60_000],
     ];
     expect(await play(...steps)).to.deep.equal(EVERYBODY);
+  });
+
+  it('disconnects nobody while the file changes too fast to be loaded', async () => {
+    const steps: Step[] = [
+      ['', 2_000],
+      [alice, 20_000, false],
+      [alice + bob, 60_000],
+    ];
+    expect(await play(...steps)).to.deep.equal(EVERYBODY);
+  });
+
+  it('completes a removal after a change that was undone before it was loaded', async () => {
+    expect(await play([bob, 4_000], ['', 2_000, false], [bob, 5_000])).to.deep.equal(ONLY_BOB);
   });
 
   it('disconnects nobody while the file is missing', async () => {
