@@ -28,31 +28,41 @@ export function* clearedSettingIssues(entries: readonly Entry[]): Iterable<Confi
   const candidates = entries.filter(({ name }) => SECURITY_SETTINGS.has(name));
   for (const [name, occurrences] of Map.groupBy(candidates, (entry) => entry.name)) {
     const effective = occurrences.at(-1);
-    if (effective === undefined || !isOff(effective.text) || !isSettingName(name)) continue;
+    if (effective === undefined || !isSettingName(name)) continue;
     // An invalid value has an issue of its own.
     if (settingsByName[name].parse(effective.text.trim()) === undefined) continue;
-    const reason =
-      effective.source === 'environment'
-        ? emptyVariableReason(effective, occurrences)
-        : repeatedKeyReason(effective);
-    if (reason !== undefined)
-      yield { key: effective.key, location: effective.location, actual: null, reason };
+    const isEmptyVariable = effective.source === 'environment' && effective.text.trim() === '';
+    const issue = isEmptyVariable
+      ? (emptyVariableIssue(effective, occurrences) ?? repeatedKeyIssue(occurrences.at(-2)))
+      : repeatedKeyIssue(effective);
+    if (issue !== undefined) yield issue;
   }
 }
 
-function emptyVariableReason({ name, text }: Entry, all: readonly Entry[]): string | undefined {
-  const cleared = all.findLast((entry) => !isOff(entry.text));
-  if (text.trim() !== '' || cleared === undefined) return undefined;
-  return `the variable is empty, which would clear ${cleared.key} (${cleared.location}). Give the variable a value, or unset it. To clear the setting, use "--set ${name}=".`;
+function emptyVariableIssue(
+  { name, key, location }: Entry,
+  all: readonly Entry[],
+): ConfigIssue | undefined {
+  const cleared = all.findLast(({ text }) => strength(text) > 0);
+  if (cleared === undefined) return undefined;
+  const reason = `the variable is empty, which would clear ${cleared.key} (${cleared.location}). Give the variable a value, or unset it. To clear the setting, use "--set ${name}=".`;
+  return { key, location, actual: null, reason };
 }
 
-function repeatedKeyReason({ property }: Entry): string | undefined {
+function repeatedKeyIssue(entry: Entry | undefined): ConfigIssue | undefined {
+  if (entry === undefined) return undefined;
+  const { key, location, text, property } = entry;
   let earlier = property?.replaces;
-  while (earlier !== undefined && isOff(earlier.value)) earlier = earlier.replaces;
+  while (earlier !== undefined && strength(earlier.value) <= strength(text))
+    earlier = earlier.replaces;
   if (earlier === undefined) return undefined;
-  return `the key is repeated, which would clear the security setting on line ${earlier.line}. Remove one of the lines.`;
+  const reason = `the key is repeated, which would clear the security setting on line ${earlier.line}. Remove one of the lines.`;
+  return { key, location, actual: null, reason };
 }
 
-function isOff(text: string): boolean {
-  return /^(|none|plaintext)$/i.test(text.trim());
+/** Ranks a value by its protection. `requested` admits a client without a certificate. */
+function strength(text: string): number {
+  const value = text.trim().toLowerCase();
+  if (['', 'none', 'plaintext'].includes(value)) return 0;
+  return value === 'requested' ? 1 : 2;
 }

@@ -23,13 +23,13 @@ const REMEDIES: Partial<Record<SettingName, string>> = {
 /** Hexadecimal or padded Base64 text, which may begin with a slash. */
 const GENERATED = /^([\da-f]{32,}|[a-z\d+/]+==?)$/i;
 
-/** What shells, config providers, Kubernetes and template engines replace. */
+/** What shells, config providers, Kubernetes, template engines and secret managers replace. */
 const REFERENCES = [
   /^\\?\$+[{(]/,
-  /\$\{[\w.-]+(:[^}]*)?\}|\$\([A-Z_]+\)/,
+  /\$\{[\w.-]+(:[^}]*)?\}|\$\([A-Z_]+\)|[-_]\$[A-Z_]{3,}$/,
   /^\\?\$+[A-Za-z_][\w$:./-]*$/,
   /^(%\w+%|#?\{.*\}|<.*>|`.*`)$/,
-  /^(env|file|dir|directory):/,
+  /^(env|file|dir|directory|vault|arn):|^[a-z][a-z\d+]*:\/\/|^@Microsoft\.KeyVault\(/,
 ];
 
 const ROOTED_PATH = /^@?(~|\.\.?|[A-Za-z]:)?[/\\][\w .~:@/\\-]*$/;

@@ -40,7 +40,7 @@ Settings come from these sources, in order of precedence:
 3. The properties file given with \`--config\`.
 4. The default. Where two defaults are listed, \`protocol.profile\` selects one.
 
-An empty variable may not clear a security setting of a file. Nor may a repeated key, with an empty value, \`PLAINTEXT\` or \`none\`.
+An empty variable may not clear a security setting of a file. Nor may a repeated key, with an empty value, \`PLAINTEXT\`, \`none\` or \`requested\`.
 To clear such a setting, use \`--set name=\`.
 
 If the configuration is invalid, Headgate reports up to 200 errors and exits with code 2. Kafka broker settings that are not listed

@@ -56,8 +56,16 @@ describe('clearing a security setting', () => {
     for (const text of [
       'security.protocol=SASL_PLAINTEXT\nsecurity.protocol=plaintext',
       'ssl.client.auth=required\nssl.client.auth=none',
+      'ssl.client.auth=required\nssl.client.auth=requested',
+      'ssl.client.auth=requested\nssl.client.auth=none',
     ])
       expect(() => load(text)).to.throw('the key is repeated');
+  });
+
+  it('refuses a repeated key although an empty variable overrides it', () => {
+    expect(() => load('acl.file=a\nacl.file=', { HEADGATE_ACL_FILE: '' })).to.throw(
+      `acl.file (${file}, line 2): the key is repeated`,
+    );
   });
 
   it('clears a setting with --set, whatever the other sources say', () => {

@@ -38,6 +38,9 @@ const MISTAKES = {
       '<your-token-goes-here>',
     ],
     ...['{env:HEADGATE_TOKEN}', 'env:HEADGATE_ADMIN_TOKEN', 'file:///etc/headgate/token'],
+    ...['op://production/headgate/token', 'vault:secret/data/headgate#token'],
+    ...['arn:aws:secretsmanager:eu-west-1:111122223333:secret:headgate', 'production-$TOKEN'],
+    '@Microsoft.KeyVault(VaultName=production;SecretName=headgate)',
   ],
   "a file's path": [
     ...['/etc/headgate/admin-token', '/etc/headgate/admintoken', '/run/secrets/ADMIN_TOKEN'],

@@ -15,9 +15,18 @@ const ATTRIBUTE = String.raw`[\w.-]+=(?! )(?:\\.|[^,+\\])*(?<![^\\] )`;
 const SUBJECT = new RegExp(`^${ATTRIBUTE}(?:[,+]${ATTRIBUTE})*$`, 'su');
 const SECOND_PRINCIPAL = /(?<!\\)[,;] *User:/i;
 const INVISIBLE = /[\p{C}\p{Default_Ignorable_Code_Point}]/u;
-/** List separators, wildcards, other kinds of quotation mark, and the start of a list or a variable. */
-const SYNTAX = /[,;|，；、*`\p{Pi}\p{Pf}]|^['[]|'$|\$(?=[{(])|^\$(?=[A-Z_]+$)/u;
-const UNUSUAL = new RegExp(`${SYNTAX.source}|${INVISIBLE.source}`, 'u');
+const VARIABLE = /\$(?=[{(]|[A-Z_][A-Z\d_]+\b)|\{(?=\{)/u;
+/** List separators and quotation marks that the syntax of a subject does not use. */
+const PUNCTUATION = /[|，；、`\p{Pi}\p{Pf}]|'$/u;
+/** Adds the other list separators, wildcards, and the start of a quotation or a list. */
+const UNUSUAL = anyOf(INVISIBLE, VARIABLE, PUNCTUATION, /[,;*]|^['[]/u);
+/** A subject has commas and escaped semicolons, and that of a wildcard certificate has `=*.`. */
+const UNUSUAL_IN_SUBJECT = anyOf(
+  INVISIBLE,
+  VARIABLE,
+  PUNCTUATION,
+  /(?<!\\);|(?!(?<==)\*\.)\*|(?<==)'/u,
+);
 
 const NEVER_A_CLIENT = new BlockList();
 NEVER_A_CLIENT.addAddress('0.0.0.0');
@@ -33,7 +42,7 @@ export function checkPrincipal(name: string, isQuoted: boolean): Mistake | undef
     const cause = `"User:${name}" names more than one principal. Write one rule per principal.`;
     return { matchesNothing: !(isQuoted && canBeUser), cause };
   }
-  if (SUBJECT.test(name)) return checkFreeName('user', name, isQuoted, INVISIBLE);
+  if (SUBJECT.test(name)) return checkFreeName('user', name, isQuoted, UNUSUAL_IN_SUBJECT);
   if (canBeUser) return checkFreeName('user', name, isQuoted);
   if (name.includes('='))
     return unmatchable(
@@ -80,6 +89,10 @@ export function checkHost(address: string): Mistake | undefined {
 /** A client's address of this kind ends in the name of the interface on which it arrived. */
 export function isLinkLocal(address: string): boolean {
   return /^fe[89ab][\da-f]:/i.test(address);
+}
+
+function anyOf(...patterns: readonly RegExp[]): RegExp {
+  return new RegExp(patterns.map(({ source }) => source).join('|'), 'u');
 }
 
 function unmatchable(cause: string): Mistake {

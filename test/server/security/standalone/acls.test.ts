@@ -154,15 +154,16 @@ describe('parseAcls()', () => {
   const unusualNames = [
     ...['“orders”', "'orders'", '„orders“', '`orders`', 'orders,payments', 'orders，payments'],
     ...['orders|payments', '[orders]', 'orders\u200b', 'orders\ufe0f', `\${GROUP}`, '$GROUP'],
+    ...['$GROUP_1', 'orders-$STAGE', '{{group}}'],
+  ];
+  const unusualUsers = [
+    ...['intern,guest', 'int*', `\${USER}`, 'CN=ops\u200b', 'CN=int*', 'CN=*,OU=interns'],
+    ...[`CN=\${USER}`, 'CN=$USER,O=a', 'CN=intern;CN=guest', 'CN=“intern”', "CN='intern',O=a"],
   ];
   for (const [before, field, after] of [
     ...unusualNames.map((name) => ['User:a All group literal', name, '']),
     ['User:a All group prefixed', '“a”', ''],
-    ...['intern,guest', 'int*', `\${USER}`, 'CN=ops\u200b'].map((name) => [
-      '',
-      `User:${name}`,
-      'All group literal g',
-    ]),
+    ...unusualUsers.map((name) => ['', `User:${name}`, 'All group literal g']),
   ]) {
     it(`rejects "deny" and warns about "allow" with ${field}, unless it is quoted`, () => {
       const rule = `${before} ${field} ${after}`;
@@ -194,6 +195,7 @@ describe('parseAcls()', () => {
       'deny "User:a,b" All group literal "a,b" ::ffff:192.0.2.7',
       'deny User:HOST$ All group literal $Default',
       'deny User:CN=*.example.com All group literal a',
+      String.raw`deny User:CN=o'neil\;x,O=HOST$ All group literal Orders$Inner`,
       'deny User:CN=User:a,O=b All group literal заказы',
       String.raw`deny "User:CN=a b+UID=1,O=Acme\, Inc.,1.2.3=\ x\ " All cluster prefixed kafka-cluster`,
     ];
