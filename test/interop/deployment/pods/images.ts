@@ -5,9 +5,11 @@ import { libraryJar } from '../../../support/direct/java-library.ts';
 import { KAFKA_VERSION } from '../../../support/kafka/java-program.ts';
 import { type Cluster, runChecked } from '../../../support/kubernetes/cluster.ts';
 import { oracleHome, oracleScript, projectRoot, SHORT_LIVED_JVM } from '../../../support/oracle.ts';
+import { LAST_RELEASE, releasedBuild } from '../../../support/released-build.ts';
 
 export const PODS_FOLDER = join(projectRoot, 'test/interop/deployment/pods');
 const HEADGATE = `registry.example.com/headgate:${VERSION}`;
+const RELEASED_HEADGATE = `registry.example.com/headgate:${LAST_RELEASE}`;
 const ORDERS = 'registry.example.com/orders:1.0.0';
 const PAYMENTS = 'registry.example.com/payments:1.0.0';
 const INVENTORY = 'registry.example.com/inventory:1.0.0';
@@ -37,4 +39,21 @@ export async function loadImages(cluster: Cluster): Promise<void> {
   ]);
   await cluster.script('load', HEADGATE, ORDERS);
   await cluster.shell(`ctr images tag ${ORDERS} ${PAYMENTS} ${INVENTORY} ${LEDGER}`);
+}
+
+/** Adds an image with the last release's code in place of this checkout's. Its tag is the release's commit. */
+export async function loadReleasedImage(cluster: Cluster): Promise<void> {
+  const file = join(cluster.folder, 'released.Dockerfile');
+  writeFileSync(
+    file,
+    `FROM ${HEADGATE}
+USER root
+RUN rm -r /opt/headgate/dist
+COPY dist /opt/headgate/dist
+RUN chmod +x /opt/headgate/dist/src/main.js
+USER 1000:1000
+`,
+  );
+  await cluster.script('build', RELEASED_HEADGATE, '--file', file, await releasedBuild());
+  await cluster.script('load', RELEASED_HEADGATE);
 }
