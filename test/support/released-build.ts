@@ -39,6 +39,12 @@ export async function releasedMainFile(): Promise<string> {
   return join(await releasedBuild(), 'dist/src/main.js');
 }
 
+/** Returns the folder of the last release's Helm chart. */
+export async function releasedChart(): Promise<string> {
+  const path = 'docs/examples/deployment/chart';
+  return join(await buildOnce(`${COMMIT}-chart`, [path], async () => {}), path);
+}
+
 /** Builds the Java library of the last release from the Git history on first use, and returns its jar. */
 export async function releasedLibraryJar(): Promise<string> {
   const root = await buildOnce(`${COMMIT}-java`, ['src/java'], async (cwd) => {

@@ -9,13 +9,13 @@ import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { parseAllDocuments, stringify } from 'yaml';
 import { extended } from '../../support/extended.ts';
-import { CHART, chartFlags, runClient } from '../../support/kubernetes/helm.ts';
+import { CHART, type ClientResult, chartFlags, runClient } from '../../support/kubernetes/helm.ts';
 import { findObject, parseManifest } from '../../support/kubernetes/manifest.ts';
 import { podSettings } from '../../support/kubernetes/pod.ts';
-import { SECRETS, VARIANTS } from '../../support/kubernetes/samples.ts';
+import { SASL, SECRETS, VARIANTS } from '../../support/kubernetes/samples.ts';
 import { freePorts, projectRoot } from '../../support/oracle.ts';
 import { requireTools } from '../../support/prerequisites.ts';
-import { LAST_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
+import { LAST_RELEASE, releasedChart, skipWithoutRelease } from '../../support/released-build.ts';
 import { createAuthority, writeIdentity } from '../../support/security/certificates.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -87,13 +87,20 @@ class ApiServer {
     return responses;
   }
 
-  /** Runs Helm or kubectl in a namespace of this server, and returns its output. It must not warn. */
-  async run(
+  /** Like `attempt`, but returns the output. The command must neither fail nor warn. */
+  async run(...args: Parameters<ApiServer['attempt']>): Promise<string> {
+    const { code, out, errors } = await this.attempt(...args);
+    expect({ code, errors }, out).to.deep.equal({ code: 0, errors: '' });
+    return out;
+  }
+
+  /** Runs Helm or kubectl in a namespace of this server. */
+  attempt(
     command: 'helm' | 'kubectl',
     namespace: string,
     args: readonly string[],
     input?: string,
-  ): Promise<string> {
+  ): Promise<ClientResult> {
     const file = (name: string) => join(this.#folder, name);
     const server = `https://127.0.0.1:${this.#port}`;
     const user = { 'client-certificate': file('test.crt'), 'client-key': file('test.key') };
@@ -105,9 +112,7 @@ class ApiServer {
     };
     writeFileSync(file('kubeconfig'), stringify(kubeconfig), { mode: 0o600 });
     const flags = ['--kubeconfig', file('kubeconfig')];
-    const { code, out, errors } = await runClient(command, [...flags, ...args], input);
-    expect({ code, errors }, out).to.deep.equal({ code: 0, errors: '' });
-    return out;
+    return runClient(command, [...flags, ...args], input);
   }
 
   /** Creates a namespace that warns about any pod outside the "restricted" security standard. */
@@ -246,6 +251,42 @@ extended(() => {
       await server.run('helm', 'streams', ['uninstall', 'headgate']);
       expect(await names('streams')).to.deep.equal([]);
     });
+
+    const UPGRADE_STEPS = {
+      mesh: {
+        values: { sasl: SASL, brokers: { tls: { enabled: true } } },
+        refusal: /to Headgate without TLS/,
+        step: 'settings.gateway\\.allow\\.plaintext\\.clients=true',
+        rendered: /HEADGATE_GATEWAY_ALLOW_PLAINTEXT_CLIENTS\n +value: "true"/,
+      },
+      balancer: {
+        values: {
+          service: { type: 'LoadBalancer' },
+          settings: { 'advertised.host': 'a.example.com' },
+        },
+        refusal: /clients do not authenticate/,
+        step: 'service.loadBalancerSourceRanges={10.0.0.0/8,192.0.2.0/24}',
+        rendered: /loadBalancerSourceRanges:\n +- 10\.0\.0\.0\/8\n +- 192\.0\.2\.0\/24/,
+      },
+    };
+
+    for (const [name, { values, refusal, step, rendered }] of Object.entries(UPGRADE_STEPS)) {
+      it(`upgrades the last release with --reuse-values only after its step: ${name}`, async function () {
+        skipWithoutRelease(this);
+        await server.createNamespace(name);
+        const install = ['install', 'headgate', await releasedChart(), ...chartFlags];
+        await server.run('helm', name, install, stringify(values));
+        const objects = () =>
+          server.run('kubectl', name, ['get', 'deployments,services', '--output=yaml']);
+        const before = await objects();
+        const upgrade = ['upgrade', 'headgate', CHART, '--reuse-values'];
+        expect((await server.attempt('helm', name, upgrade)).errors).to.match(refusal);
+        expect(await objects()).to.equal(before);
+        await server.run('helm', name, [...upgrade, '--set', step]);
+        expect(await objects()).to.match(rendered);
+        expect(await podSettings(await deployment(name), SECRETS)).to.include({ store: 'kafka' });
+      });
+    }
 
     it('installs two releases in one namespace, one with the longest name', async () => {
       await server.createNamespace('shared');

@@ -6,9 +6,12 @@ import { extendedSuite } from '../../../support/extended.ts';
 import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { readmeBlocks } from '../../../support/kubernetes/helm.ts';
 import { findObject, parseManifest } from '../../../support/kubernetes/manifest.ts';
-import { projectRoot } from '../../../support/oracle.ts';
 import { requireTools } from '../../../support/prerequisites.ts';
-import { LAST_RELEASE, skipWithoutRelease } from '../../../support/released-build.ts';
+import {
+  LAST_RELEASE,
+  releasedChart,
+  skipWithoutRelease,
+} from '../../../support/released-build.ts';
 import { createAuthority, writeIdentity } from '../../../support/security/certificates.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { loadReleasedImage } from './images.ts';
@@ -127,8 +130,7 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
 
   it('installs the last release, which ignores the token of Prometheus', async () => {
     await cluster.shell(`
-      git -C '${projectRoot}' archive --prefix=released/ ${LAST_RELEASE}:${EXAMPLES}/chart | tar -x
-      helm install headgate ./released --values released.json
+      helm install headgate '${await releasedChart()}' --values released.json
       kubectl apply -f payments.yaml`);
     await settle();
     await expectScrapes('up', 'up');
