@@ -73,6 +73,8 @@ extendedSuite("a real application with every kind of Kafka's stores", () => {
             for (const { clientTags } of members)
               expect(clientTags).to.deep.equal({
                 'headgate.processing.guarantee': 'at_least_once',
+                'headgate.num.standby.replicas': '0',
+                'headgate.rack.aware.assignment.tags': '',
               });
             await app.findingsOnStores(0);
 
