@@ -32,8 +32,9 @@ export class HeadgateProcess {
     main = mainFile,
     environment: NodeJS.ProcessEnv = {},
   ) {
-    // A command that calls an admin port gets the token of the secured fixtures.
-    const callsAdmin = args.includes('--admin') || 'HEADGATE_ADMIN' in environment;
+    // A command that calls an admin port gets the token of the secured fixtures. A server would require it.
+    const callsAdmin =
+      args[0] !== 'serve' && (args.includes('--admin') || 'HEADGATE_ADMIN' in environment);
     const token = callsAdmin ? { HEADGATE_ADMIN_TOKEN: ADMIN_TOKEN } : {};
     const child = spawn(process.execPath, [...nodeFlags, main, ...args], {
       env: { ...ambientEnvironment, ...token, ...environment },
