@@ -117,9 +117,9 @@ describe('headgate serve as a child process', () => {
         ];
         expect(await Promise.all([sameFolder.exited, samePort.exited])).to.deep.equal([1, 1]);
         expect([sameFolder.out, samePort.out]).to.deep.equal([[], []]);
-        const portErrors = samePort.err.map((line) =>
-          line.replace(/\. .* --port \d+.*/, '. ADVICE'),
-        );
+        const [created, ...errors] = samePort.err;
+        expect(created).to.contain('Created a new store');
+        const portErrors = errors.map((line) => line.replace(/\. .* --port \d+.*/, '. ADVICE'));
         expect([sameFolder.err, portErrors]).to.deep.equal([
           [`Cannot open the store in ${folder}: it is in use by another process (--data-dir)`],
           [`Cannot listen on 127.0.0.1:${port}: the port is in use (--port). ADVICE`],
