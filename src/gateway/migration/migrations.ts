@@ -11,7 +11,7 @@ import { rateLimitedWarnings } from '../../lib/rate-limited-warnings.ts';
 import { requestSlicer } from '../../lib/time-slicer.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
 import { toFailure } from '../placeholder/failure.ts';
-import { isPlaceholder, type UpstreamMembership } from '../placeholder/upstream-group.ts';
+import { hasOtherShardCount, type UpstreamMembership } from '../placeholder/upstream-group.ts';
 import {
   blockersText,
   handBackBlockers,
@@ -477,9 +477,4 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
 function hasStreamsMember({ members }: Group): boolean {
   for (const { classic } of members.values()) if (classic === undefined) return true;
   return false;
-}
-
-/** Whether the group's only members are placeholders with another instance id than this gateway's. */
-function hasOtherShardCount({ placeholder, members }: UpstreamMembership): boolean {
-  return placeholder === undefined && members.length > 0 && members.every(isPlaceholder);
 }

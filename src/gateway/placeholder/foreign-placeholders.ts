@@ -22,7 +22,12 @@ import type { UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
 import type { PlaceholderJoiner } from './joiner.ts';
 import type { GroupOwnership } from './placeholder.ts';
-import { describeMembership, readOffsetSum, type UpstreamMembership } from './upstream-group.ts';
+import {
+  describeMembership,
+  hasOtherShardCount,
+  readOffsetSum,
+  type UpstreamMembership,
+} from './upstream-group.ts';
 
 export type ForeignPlaceholdersDependencies = {
   readonly upstream: Pick<UpstreamClient, 'withCoordinator'>;
@@ -109,7 +114,9 @@ export class ForeignPlaceholders {
     if (this.#deps.isClaimed(groupId)) return false;
     if (this.#waits.has(groupId)) return true;
     const group = await this.#describe(groupId).catch(ignoreUpstreamError);
-    return group?.placeholder !== undefined && (group.placeholder.isForeign || !group.isStable);
+    if (group === undefined) return false;
+    if (hasOtherShardCount(group)) return true;
+    return group.placeholder !== undefined && (group.placeholder.isForeign || !group.isStable);
   }
 
   /** Resolves to the reason for which the member has to retry, if there is one. */
@@ -148,7 +155,12 @@ export class ForeignPlaceholders {
 
   async #check(groupId: string, withholdingMs: number): Promise<string | undefined> {
     // If the first check fails, the placeholder's join reports the error, and replaces nothing foreign.
-    await this.#advance(groupId, withholdingMs).catch(ignoreUpstreamError);
+    await this.#advance(groupId, withholdingMs).catch((error: unknown) => {
+      // Another deployment may have taken the group since an earlier check ended the wait.
+      const earlier = this.#waits.get(groupId);
+      if (earlier !== undefined) this.#waits.set(groupId, { ...earlier, isOver: false });
+      ignoreUpstreamError(error);
+    });
     const wait = this.#waits.get(groupId);
     if (wait === undefined || wait.isOver || !this.#needsCheck(groupId)) return undefined;
     await sleep(this.#deps.clock, RETRY_DELAY_MS);

@@ -46,7 +46,7 @@ export function hasNoApplication({
 }
 
 /** Whether the member is a placeholder, of any store and any shard. */
-export function isPlaceholder({ groupInstanceId }: UpstreamMember): boolean {
+function isPlaceholder({ groupInstanceId }: UpstreamMember): boolean {
   return groupInstanceId?.startsWith(INSTANCE_ID_PREFIX) ?? false;
 }
 
@@ -112,6 +112,11 @@ export async function describeMembership(
     },
     members: members.filter((member) => member !== found),
   };
+}
+
+/** Whether the group's only members are placeholders with another instance id than this gateway's. */
+export function hasOtherShardCount({ placeholder, members }: UpstreamMembership): boolean {
+  return placeholder === undefined && members.length > 0 && members.every(isPlaceholder);
 }
 
 /**

@@ -9,6 +9,7 @@ const IN_USE = /^COORDINATOR_LOAD_IN_PROGRESS: Another Headgate deployment holds
 const WITHHOLDING = /^COORDINATOR_LOAD_IN_PROGRESS: .* wait for one session timeout/;
 const ADMITTED = /^NONE/;
 const RUNNING = { memberEpoch: 2, topology: null };
+const DENIED = { topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: ['secret'] }] } };
 /** Each response to a waiting member is delayed by this time. */
 const DELAY_MS = 1_000;
 const TOLERANCE_MS = 2 * DELAY_MS;
@@ -139,7 +140,7 @@ describe('A placeholder of another store', () => {
     expect(await joinUntil(second, ADMITTED)).to.be.closeTo(5_000, TOLERANCE_MS);
   });
 
-  it('stays for a join that is denied its topics', async () => {
+  function denyTopics(): void {
     cluster.broker(1).on('Metadata', ({ topics }) => ({
       brokers: cluster.nodes(),
       clusterId: cluster.clusterId,
@@ -148,11 +149,14 @@ describe('A placeholder of another store', () => {
         errorCode: ERROR_CODES.TOPIC_AUTHORIZATION_FAILED,
       })),
     }));
+  }
+
+  it('stays for a join that is denied its topics', async () => {
+    denyTopics();
     const before = memberIds();
-    const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['secret'] }] };
-    expect(await heartbeat(second, { topology })).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
+    expect(await heartbeat(second, DENIED)).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
     hideStoreId();
-    expect(await heartbeat(second, { topology })).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
+    expect(await heartbeat(second, DENIED)).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
     expect(memberIds()).to.deep.equal(before);
   });
 
@@ -225,6 +229,25 @@ describe('A placeholder of another store', () => {
     expect(await heartbeat(first), 'an earlier turn permits nothing').to.match(IN_USE);
   });
 
+  it('stays if a check fails after an earlier wait has ended without a join', async () => {
+    const broker = cluster.broker(1);
+    await joinUntil(second, WITHHOLDING);
+    await first.stop();
+    broker.on('JoinGroup', () => ({ errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED }));
+    await joinUntil(second, /^GROUP_AUTHORIZATION_FAILED/);
+    cluster.restoreHandlers();
+    cluster.group('g').expireSessions();
+    expect(await heartbeat(await open('third'))).to.match(ADMITTED);
+    const before = memberIds();
+    broker.on('DescribeGroups', () => {
+      cluster.restoreHandlers();
+      return { groups: [{ groupId: 'g', errorCode: ERROR_CODES.UNKNOWN_SERVER_ERROR }] };
+    });
+    expect(await heartbeat(second)).to.match(/^COORDINATOR_LOAD_IN_PROGRESS/);
+    expect(await heartbeat(second)).to.match(IN_USE);
+    expect(memberIds()).to.deep.equal(before);
+  });
+
   it('ends the wait 5 s after it has left', async () => {
     expect(await heartbeat(second)).to.match(IN_USE);
     setState(first, 'Empty');
@@ -251,6 +274,32 @@ describe('A placeholder of another store', () => {
       expect(await heartbeat(second)).to.match(response);
     });
   }
+
+  describe('with another shard count, and thus another instance id', () => {
+    beforeEach(async () => {
+      second = await open('second', { 'offsets.topic.num.partitions': '1' });
+    });
+
+    /** A second member would start a rebalance, which ends the running application's identity. */
+    async function expectNoJoin(isDone: () => boolean): Promise<void> {
+      await waitFor('the attempt', () => isDone() || memberIds().length > 1);
+      expect([cluster.group('g').state, memberIds().length]).to.deep.equal(['Stable', 1]);
+    }
+
+    it('is not joined for a member that is denied its topics', async () => {
+      denyTopics();
+      let response: string | undefined;
+      const responding = heartbeat(second, DENIED).then((result) => (response = result));
+      await expectNoJoin(() => response !== undefined);
+      expect(await responding).to.match(/^TOPIC_AUTHORIZATION_FAILED/);
+    });
+
+    it('fences a gateway whose store still has members of the group', async () => {
+      setState(second, 'Stable');
+      await expectNoJoin(() => second.gateway.placeholders().has('fenced'));
+      expect(await heartbeat(second, RUNNING)).to.match(/^UNKNOWN_MEMBER_ID/);
+    });
+  });
 
   it('causes no wait for a gateway that restarts with the same store', async () => {
     await first.stop();
