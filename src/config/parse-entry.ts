@@ -1,8 +1,8 @@
 import { hasInvalidBytes } from '../lib/decode-text.ts';
 import { Secret } from '../lib/secret.ts';
 import { ConfigProviderError } from './config-providers.ts';
-import { type SettingName, settingsByName } from './definitions.ts';
-import type { Entry } from './entries.ts';
+import { type SettingName, settingNames, settingsByName } from './definitions.ts';
+import { type Entry, environmentKey } from './entries.ts';
 import { ownSecretProblem } from './own-secrets.ts';
 import { PROPERTY_NOT_UTF8 } from './properties.ts';
 import type { ConfigIssue } from './resolve.ts';
@@ -17,9 +17,20 @@ export type ParsedEntry = Entry & {
 /** Replaces the references to config providers in a value. */
 export type Expand = (text: string) => string;
 
+const MISPLACED_TEXT =
+  'the value appears to contain credentials or another setting. Remove them, or check for a trailing backslash or a missing line break.';
+
+/** A setting's name or variable, and "=". A name without a dot could be the end of Base64 text. */
+const ASSIGNMENT = new RegExp(
+  `(${[...settingNames.filter((name) => name.includes('.')), ...settingNames.map(environmentKey)]
+    .map(RegExp.escape)
+    .join('|')})\\s*=`,
+);
+
 /** Parses the text of one setting. If the text is invalid, the reason is added to `issues`. */
 export function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[]): ParsedEntry {
   const { key, location, text } = entry;
+  if (reportJoinedSetting(entry, issues)) return { ...entry, parsed: undefined };
   // Secrets are parsed later by `parseWithReferences`, once precedence is known. An overridden
   // entry may therefore refer to a file or an environment variable that does not exist.
   if (isSecret(name)) return { ...entry, parsed: undefined };
@@ -27,9 +38,7 @@ export function parseEntry(entry: Entry, name: SettingName, issues: ConfigIssue[
   // Reject a value that may contain a secret, even if it is valid for the setting, because accepted
   // values appear in logs and in DescribeConfigs.
   if (containsSecret(text) || includesNextSetting(entry)) {
-    const reason =
-      'the value appears to contain credentials or another setting. Remove them, or check for a trailing backslash or a missing line break.';
-    issues.push({ key, location, actual: null, reason });
+    issues.push({ key, location, actual: null, reason: MISPLACED_TEXT });
     return { ...entry, parsed: undefined };
   }
   const parsed = settingsByName[name].parse(text.trim());
@@ -67,6 +76,22 @@ export function parseWithReferences(
     issues.push({ ...origin, reason: error.message });
     return { ...entry, parsed: undefined };
   }
+}
+
+/**
+ * Adds an issue if the entry's value contains another setting, and returns whether it did. A secret,
+ * a path or an ignored setting accepts any text, so a missing line break after one would silently
+ * drop the next setting, which may be `acl.file`.
+ */
+export function reportJoinedSetting(
+  { name, key, location, text }: Entry,
+  issues: ConfigIssue[],
+): boolean {
+  // The options of a JAAS entry, which ends with a semicolon, can be named like settings.
+  const start = name.endsWith('jaas.config') ? text.lastIndexOf(';') + 1 : 0;
+  if (!ASSIGNMENT.test(text.slice(start))) return false;
+  issues.push({ key, location, actual: null, reason: MISPLACED_TEXT });
+  return true;
 }
 
 /** Adds an issue if the entry's key or value is not UTF-8, and returns whether it did. */

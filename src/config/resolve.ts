@@ -23,7 +23,13 @@ import {
 } from './entries.ts';
 import { gatewayProblem } from './gateway-security-checks.ts';
 import { isIgnoredSetting } from './ignored-settings.ts';
-import { isSecret, type ParsedEntry, parseEntry, parseWithReferences } from './parse-entry.ts';
+import {
+  isSecret,
+  type ParsedEntry,
+  parseEntry,
+  parseWithReferences,
+  reportJoinedSetting,
+} from './parse-entry.ts';
 import { PropertiesError } from './properties.ts';
 import { createSecretSource, readServerFile } from './secret-source.ts';
 import {
@@ -89,8 +95,9 @@ export function resolveConfig(input: ConfigInput): {
       ]);
     }
     if (isSettingName(entry.name)) entries.set(entry.name, parseEntry(entry, entry.name, issues));
-    else if (isIgnoredSetting(entry.name)) ignored.set(entry.name, entry);
-    else issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
+    else if (!isIgnoredSetting(entry.name))
+      issues.push({ ...describeUnknownSetting(entry), location: entry.location, actual: null });
+    else if (!reportJoinedSetting(entry, issues)) ignored.set(entry.name, entry);
   }
   issues.push(...clearedSettingIssues(serverEntries));
   const expandWith = (read: ReadFile) => (text: string) =>
