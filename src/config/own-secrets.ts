@@ -28,7 +28,7 @@ const REFERENCES = [
   /^\\?\$+[{(]/,
   /\$\{[\w.-]+(:[^}]*)?\}|\$\([A-Z_]+\)|[-_]\$[A-Z_]{3,}$/,
   /^\\?\$+[A-Za-z_][\w$:./-]*$/,
-  /^(%\w+%|#?\{.*\}|<.*>|`.*`)$/,
+  /^(%\w+%|#?\{.*\}#?|<.*>|`.*`|__[A-Z_]+__|@+[\w.-]+@+)$/,
   /^(env|file|dir|directory|vault|arn):|^[a-z][a-z\d+]*:\/\/|^@Microsoft\.KeyVault\(/,
 ];
 
@@ -55,7 +55,11 @@ export function ownSecretProblem(
 }
 
 function findMistake(text: string, file: string | undefined): string | undefined {
-  const value = text.replace(/^["'“‘](.*)["'”’]$/, '$1');
+  // Quotes and a trailing comment are part of a property's value, and must not hide the mistake.
+  const value = text
+    .replace(/\s#.*/s, '')
+    .trim()
+    .replace(/^["'“‘](.*)["'”’]$/, '$1');
   if (REFERENCES.some((pattern) => pattern.test(value)))
     return `the value looks like a reference that was not expanded, and would itself be the secret. Write \${env:NAME}, \${file:PATH:KEY} or \${directory:PATH:FILE}.`;
   const namesFile = value !== '' && existsSync(resolve(dirname(file ?? '.'), value));

@@ -41,11 +41,14 @@ const MISTAKES = {
     ...['op://production/headgate/token', 'vault:secret/data/headgate#token'],
     ...['arn:aws:secretsmanager:eu-west-1:111122223333:secret:headgate', 'production-$TOKEN'],
     '@Microsoft.KeyVault(VaultName=production;SecretName=headgate)',
+    ...['#{HeadgatePeerSecret}#', '__HEADGATE_PEER_SECRET__', '@headgate.peer.secret@'],
+    ...['@@HEADGATE_PEER_SECRET@@', '$PEER_SECRET # from the vault', '"$PEER_SECRET" # quoted'],
   ],
   "a file's path": [
     ...['/etc/headgate/admin-token', '/etc/headgate/admintoken', '/run/secrets/ADMIN_TOKEN'],
     ...['./secrets/admin-token', '~/.headgate/admin-token', 'secrets/headgate/token'],
     ...['C:\\headgate\\admin-token', '@/etc/headgate/token', "'/etc/headgate/admin-token'"],
+    '/run/secrets/peer # mounted by Compose',
   ],
 };
 
