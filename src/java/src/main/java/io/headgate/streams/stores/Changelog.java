@@ -30,6 +30,9 @@ final class Changelog {
 
   final long deleteRetentionMs;
 
+  /** The group's offset in an input. It is {@link Long#MAX_VALUE} for any other changelog. */
+  private final long committedOffset;
+
   Changelog(
       long askedAtMs,
       String topicId,
@@ -41,6 +44,7 @@ final class Changelog {
     this.topicId = topicId;
     this.startOffset = startOffset;
     this.endOffset = endOffset;
+    this.committedOffset = committedOffset;
     checkedUpTo = Math.min(endOffset - 1, committedOffset);
     policy = configs.get(TopicConfig.CLEANUP_POLICY_CONFIG);
     String retention = TopicConfig.DELETE_RETENTION_MS_CONFIG;
@@ -50,6 +54,18 @@ final class Changelog {
 
   boolean mayBeCompacted() {
     return policy == null || policy.contains(TopicConfig.CLEANUP_POLICY_COMPACT);
+  }
+
+  /**
+   * Whether a gap shows that compaction has overtaken the group in an input. A restoration ends at
+   * the committed offset, so it would lack each row that an unprocessed record has superseded. The
+   * copy has those rows, and may even be current: Kafka commits past markers and missing offsets,
+   * but a copy ends at its last record.
+   *
+   * @param gapEnd the first offset after the gap
+   */
+  boolean hasOvertakenGroup(long gapEnd) {
+    return committedOffset < endOffset && gapEnd >= committedOffset;
   }
 
   /** Returns why the topic may lack rows of a table, or null if it has them all. */

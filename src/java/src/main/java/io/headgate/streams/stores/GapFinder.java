@@ -91,10 +91,18 @@ final class GapFinder {
       next += record.offset() == next ? 1 : 0;
       end = Math.max(end, record.offset() + 1);
     }
-    if (next < end && !isRestCovered(nowMs)) {
+    if (next < end && !isRestCovered(nowMs) && !changelog.hasOvertakenGroup(gapEnd(records, end))) {
       return next;
     }
     next = Math.max(next, end);
     return NONE;
+  }
+
+  private long gapEnd(List<? extends ConsumerRecord<?, ?>> records, long end) {
+    return records.stream()
+        .mapToLong(ConsumerRecord::offset)
+        .filter(offset -> offset > next)
+        .findFirst()
+        .orElse(end);
   }
 }

@@ -47,6 +47,23 @@ final class GapFinderTest {
     assertEquals(GapFinder.NONE, continuing(input).find(records(800), 801, LATE_MS));
   }
 
+  /** The application stopped after offset 99 and its marker, and its input was compacted since. */
+  @Test
+  void passesAGapThatReachesTheCommittedOffsetOfAnInputWithFurtherRecords() {
+    Changelog input = new Changelog(0, "id", 0, 900, 101, Map.of("cleanup.policy", "compact"));
+    assertEquals(GapFinder.NONE, continuing(input).find(records(800), 801, LATE_MS));
+    assertEquals(GapFinder.NONE, continuing(input).find(records(101), 102, LATE_MS));
+    assertEquals(GapFinder.NONE, continuing(input).find(records(), 800, LATE_MS));
+  }
+
+  @Test
+  void findsAnyOtherGapInAnInput() {
+    Changelog lagging = new Changelog(0, "id", 0, 900, 500, Map.of("cleanup.policy", "compact"));
+    assertEquals(101, continuing(lagging).find(records(100, 499, 800), 801, LATE_MS));
+    Changelog read = new Changelog(0, "id", 0, 900, 900, Map.of("cleanup.policy", "compact"));
+    assertEquals(100, continuing(read).find(records(), 900, LATE_MS));
+  }
+
   @Test
   void passesMarkersAndAbortedRecordsThatAreStillInTheLog() {
     finder.fetched("id", 2, join(marker(100), batch(101, 2, 2), marker(103), batch(104, 1, 1)));
