@@ -75,19 +75,22 @@ final class StateInternals {
   }
 
   /**
-   * Whether the calling stream thread ends because its application was closed. It can also end
-   * alone, or after an error. A thread has no other reference to its application than this metric.
+   * Whether the calling stream thread ends because its application was closed, or stops after an
+   * error. It can also end alone. A thread has no other reference to its application than this
+   * metric.
    */
   static boolean isInstanceClosing() {
     if (!KafkaInternals.isStreamThread()) {
       return false;
     }
-    String closing = KafkaStreams.State.PENDING_SHUTDOWN.name();
+    List<String> closing =
+        List.of(
+            KafkaStreams.State.PENDING_SHUTDOWN.name(), KafkaStreams.State.PENDING_ERROR.name());
     return ((StreamsMetricsImpl) read(Thread.currentThread(), "streamsMetrics"))
         .metrics().values().stream()
             .filter(metric -> metric.metricName().name().equals("state"))
             .filter(metric -> metric.metricName().group().equals("stream-metrics"))
-            .anyMatch(metric -> closing.equals(String.valueOf(metric.metricValue())));
+            .anyMatch(metric -> closing.contains(String.valueOf(metric.metricValue())));
   }
 
   /** Returns an object that the threads of one KafkaStreams share. */
