@@ -72,8 +72,12 @@ public final class GlobalCheck implements FetchListener {
       return;
     }
     Map<TopicPartition, Long> offsets = GlobalOffsets.read(copies.root, copies.survey, stamped);
-    offsets.forEach((partition, offset) ->
-        copies.saveIfAhead(partition, offset, changelogs.get(partition), CLOSED));
+    offsets.forEach((partition, offset) -> {
+      long endOffset = changelogs.get(partition).endOffset;
+      if (endOffset >= 0 && offset > endOffset) {
+        copies.saveAndTrust(partition, offset, CLOSED);
+      }
+    });
     for (Map.Entry<TopicPartition, Long> entry : offsets.entrySet()) {
       TopicPartition partition = entry.getKey();
       long gap = findGap(partition, entry.getValue(), changelogs.get(partition));

@@ -127,18 +127,24 @@ public final class LocalCopies {
   }
 
   /**
-   * Sets a copy aside if it has records that its changelog has lost, as after an unclean election.
+   * Sets a copy aside that has records that its changelog has lost, as after an unclean election.
    * Kafka then wipes the copy, or restores the changelog over it from the beginning. The library
    * must not take the gaps of that restoration for a reason to discard the copy.
    */
-  void saveIfAhead(TopicPartition partition, long offset, Changelog changelog, Flush flush) {
-    CopyStamp stamp = stamps.read(partition);
-    if (stamp != null && changelog.endOffset >= 0 && offset > changelog.endOffset) {
-      String failure = trySetAside(partition, stamp.topicId() + "-" + offset, flush);
-      if (failure != null) {
-        LOG.warn("The local copy of {} is ahead of that partition, but {}.", partition, failure);
-      }
+  void saveAndTrust(TopicPartition partition, long offset, Flush flush) {
+    if (stamps.read(partition) != null) {
+      save(partition, offset, flush);
       trust(survey.taskOf(partition));
+    }
+  }
+
+  /** Sets a stamped copy aside whose offset is no longer valid. */
+  void save(TopicPartition partition, long offset, Flush flush) {
+    CopyStamp stamp = stamps.read(partition);
+    String failure =
+        stamp == null ? null : trySetAside(partition, stamp.topicId() + "-" + offset, flush);
+    if (failure != null) {
+      LOG.warn("The local copy of {} may be ahead of that partition, but {}.", partition, failure);
     }
   }
 

@@ -270,7 +270,9 @@ public final class RestoreGuard implements FetchListener {
 
   /**
    * An offset becomes invalid if the topic is created again, or loses its last records. Kafka then
-   * wipes the copy under exactly-once, so it must be set aside first.
+   * wipes the copy under exactly-once, so it must be set aside first. Only a retention that has
+   * passed the offset is no such loss. The log's end shows nothing, because it may have grown
+   * again.
    */
   private void checkBeforeWipe(TopicPartition partition, long offset) {
     if (!readings.containsKey(partition) || isCondemned(partition)) {
@@ -279,8 +281,13 @@ public final class RestoreGuard implements FetchListener {
     TaskId task = copies.survey.taskOf(partition);
     Map<TopicPartition, Changelog> changelogs =
         lookUp(Set.of(task)).get(task).lookup.exceptionally(_ -> null).join();
-    if (changelogs != null && !copies.rejectIfRecreated(task, changelogs, () -> flush(partition))) {
-      copies.saveIfAhead(partition, offset, changelogs.get(partition), () -> flush(partition));
+    LocalCopies.Flush flush = () -> flush(partition);
+    if (changelogs == null) {
+      // The stamps stay, so that the next check compares the topic ids.
+      copies.save(partition, offset, flush);
+    } else if (!copies.rejectIfRecreated(task, changelogs, flush)
+        && offset >= changelogs.get(partition).startOffset) {
+      copies.saveAndTrust(partition, offset, flush);
     }
   }
 

@@ -1,5 +1,6 @@
 package io.headgate.streams.stores;
 
+import static io.headgate.streams.stores.FakeInstance.FORMER_ID;
 import static io.headgate.streams.stores.FakeInstance.LATER_ID;
 import static io.headgate.streams.stores.FakeInstance.ROWS;
 import static io.headgate.streams.stores.FakeInstance.STAMPED_END;
@@ -22,7 +23,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.LogTruncationException;
 import org.apache.kafka.clients.consumer.MockConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.OffsetOutOfRangeException;
 import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
@@ -270,6 +273,40 @@ class RestoreGuardTest {
     seek(ROWS, 0);
     offer(ROWS, 7, 80);
     assertEquals(List.of(7L, 80L), poll());
+  }
+
+  @Test
+  void setsACopyAsideWhoseLogHasLostItsEndAndGrownAgain() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    assign(ROWS);
+    poll();
+    consumer.setPollException(
+        new LogTruncationException(
+            Map.of(ROWS, STAMPED_END), Map.of(ROWS, new OffsetAndMetadata(90))));
+    assertRejects(ROWS);
+    assertEquals(1, CopyFolders.list(root.resolve("headgate-set-aside")).size());
+  }
+
+  @Test
+  void setsACopyAsideIfTheBrokersDoNotTellWhyItsOffsetIsInvalid() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    assign(ROWS);
+    poll();
+    instance.failures.put("describeTopics", new UnknownTopicOrPartitionException("Not known yet"));
+    consumer.setPollException(new OffsetOutOfRangeException(Map.of(ROWS, STAMPED_END)));
+    assertRejects(ROWS);
+    assertEquals(1, CopyFolders.list(root.resolve("headgate-set-aside")).size());
+    assertEquals(FORMER_ID.toString(), instance.copies.stamps.read(ROWS).topicId());
+  }
+
+  @Test
+  void setsNothingAsideIfTheRetentionHasPassedTheCopy() throws Exception {
+    instance.writeStampedCopy("rows", 0, 0);
+    instance.startOffset = STAMPED_END + 1;
+    assign(ROWS);
+    consumer.setPollException(new OffsetOutOfRangeException(Map.of(ROWS, STAMPED_END)));
+    assertRejects(ROWS);
+    assertEquals(List.of(), CopyFolders.list(root.resolve("headgate-set-aside")));
   }
 
   @Test
