@@ -154,12 +154,9 @@ export class AssignorPool implements AssignorPort {
     await this.#pool.destroy();
   }
 
-  async #encode(
-    problem: GroupProblem,
-    options?: { readonly withOffsets: boolean },
-  ): Promise<EncodedProblem> {
+  async #encode(problem: GroupProblem): Promise<EncodedProblem> {
     try {
-      return await this.#groups.encode(problem, options);
+      return await this.#groups.encode(problem);
     } catch (cause) {
       throw new AssignorError('failed', `Assignment failed: ${String(cause)}`, { cause });
     }
@@ -181,7 +178,7 @@ export class AssignorPool implements AssignorPort {
     // Encode lazily, so that a group in the module's queue does not hold a buffer.
     let encoding: Promise<EncodedProblem> | undefined;
     const encode = () => {
-      encoding ??= this.#encode(this.#withBuiltInAssignor(problem), { withOffsets: true });
+      encoding ??= this.#encode(this.#withBuiltInAssignor(problem));
       return encoding;
     };
     const fault = await modules.assign(problem.assignor, {

@@ -57,6 +57,8 @@ export type ProblemStats = {
   readonly replicaCandidates: number;
   /** The number of members with a stale topology epoch. */
   readonly staleMembers: number;
+  /** The group's `acceptable.recovery.lag`, limited to the range of the header's words. */
+  readonly acceptableRecoveryLag: number;
 };
 
 /** Why a member is a candidate. `secondActive` means that two members claim the active task. */
@@ -110,6 +112,12 @@ export type WorkspaceInput = {
   readonly candidateRole: Uint8Array;
   /** Per candidate: 1 if its lag is within `acceptable.recovery.lag`. */
   readonly candidateCaughtUp: Uint8Array;
+  /**
+   * Per candidate: the sum of its changelog offsets for the task. The value is -1 if unreported and
+   * Infinity if restoration has not started. Sums above 2^53 lose precision here, but candidates
+   * are ranked by their exact sums.
+   */
+  readonly candidateOffset: Float64Array;
   /** The tasks of which each member holds a replica, ascending (CSR with `candidateTask`). */
   readonly replicaStart: Int32Array;
   /**
@@ -246,6 +254,7 @@ const EMPTY_STATS: ProblemStats = {
   heldTasks: 0,
   replicaCandidates: 0,
   staleMembers: 0,
+  acceptableRecoveryLag: 0,
 };
 const SIZE_FIELDS = Object.keys(EMPTY_SIZES) as (keyof ProblemSizes)[];
 const STAT_FIELDS = Object.keys(EMPTY_STATS) as (keyof ProblemStats)[];
@@ -329,6 +338,7 @@ function layOut(size: ProblemSizes, stats: ProblemStats, arena: Arena): Workspac
     candidateDiskStart: arena.i32(T),
     candidateRole: arena.u8(C),
     candidateCaughtUp: arena.u8(C),
+    candidateOffset: arena.f64(C),
     replicaStart: arena.i32(M + 1),
     diskStart: arena.i32(M + 1),
     candidateTask: arena.i32(C),

@@ -11,14 +11,8 @@ export type CandidateLists = Pick<
   | 'candidateMember'
   | 'candidateRole'
   | 'candidateCaughtUp'
-> & {
-  /**
-   * Per candidate: the sum of its changelog offsets for the task. The value is -1 if unreported and
-   * Infinity if restoration has not started. Sums above 2^53 lose precision here, but candidates
-   * are ranked by their exact sums.
-   */
-  readonly candidateOffset: Float64Array;
-};
+  | 'candidateOffset'
+>;
 
 /**
  * Capacities are rounded up in geometric steps, so that arrays can be reused after small changes.

@@ -34,8 +34,6 @@ export type EncodedProblem = BufferLease & {
   readonly installed: GroupResult['installed'];
   /** The rack-aware tag keys, in the order used in the buffer. */
   readonly tags: readonly string[];
-  /** See {@link EncodedGroup.offsets}. Present only if requested. */
-  readonly candidateOffset?: Float64Array;
 };
 
 /** Returns the ordering and candidate rules of the requested assignor. */
@@ -52,13 +50,11 @@ export function viewOf(request: AssignmentRequest): ProblemView {
  * lags are computed from the exact int64 offset sums.
  *
  * @param group Must have been updated to `problem` and have no unread members.
- * @param withOffsets Whether to include the offset sums, which only custom assignors need.
  */
 export function writeProblem(
   group: EncodedGroup,
   problem: GroupProblem,
   buffers: BufferPool,
-  withOffsets = false,
 ): EncodedProblem {
   const lease = group.write(problem, algorithmOf(problem), buffers);
   const { rackAwareAssignmentTags: tags } = problem;
@@ -68,7 +64,6 @@ export function writeProblem(
     memberIds: group.memberIds,
     installed: group.installed,
     tags,
-    ...(withOffsets && { candidateOffset: group.offsets() }),
   };
 }
 
@@ -78,7 +73,7 @@ export function encodeProblem(problem: AssignmentProblem, buffers: BufferPool): 
   const group = new EncodedGroup(viewOf(problem));
   group.update(groupProblem);
   group.readMembers();
-  return writeProblem(group, groupProblem, buffers, true);
+  return writeProblem(group, groupProblem, buffers);
 }
 
 /** Copies the assignment out of the buffer. Each member's task lists are decoded on access. */

@@ -203,6 +203,7 @@ export class EncodedGroup {
       heldTasks: this.#state.ownedCount,
       replicaCandidates: this.#state.replicaCount,
       staleMembers: stale,
+      acceptableRecoveryLag: Math.min(Number(this.#acceptableRecoveryLag), 2 ** 31 - 1),
     };
     const lease = this.#buffer.acquire(size, stats, buffers);
     const { workspace } = lease;
@@ -217,11 +218,6 @@ export class EncodedGroup {
     else workspace.tagGroup.set(tags.groups);
     writeProcesses(workspace, members, processes, this.#view);
     return lease;
-  }
-
-  /** Returns the candidates' offset sums for the problem that was last written. */
-  offsets(): Float64Array {
-    return this.#state.offsets();
   }
 
   #updateMember(

@@ -54,7 +54,7 @@ export class GroupCache {
    * Encodes a problem into a buffer that the caller must release. Yields to the event loop between
    * steps if the group is new, large or has changed substantially.
    */
-  async encode(problem: GroupProblem, { withOffsets = false } = {}): Promise<EncodedProblem> {
+  async encode(problem: GroupProblem): Promise<EncodedProblem> {
     const entry = this.#getOrCreate(problem);
     // Two runs for one group can overlap, for example after a rollback. The second one encodes from
     // scratch.
@@ -71,7 +71,7 @@ export class GroupCache {
       if (isNew) await setImmediate();
       group.updateIndex();
       if (isExpensive) await setImmediate();
-      return writeProblem(group, problem, this.#buffers, withOffsets);
+      return writeProblem(group, problem, this.#buffers);
     } finally {
       if (isCached) {
         entry.isEncoding = false;

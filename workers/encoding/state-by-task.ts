@@ -134,6 +134,7 @@ export class StateByTask {
     workspace.candidateStart.set(lists.candidateStart);
     workspace.candidateDiskStart.set(lists.candidateDiskStart);
     workspace.candidateMember.set(lists.candidateMember.subarray(0, count));
+    workspace.candidateOffset.set(lists.candidateOffset.subarray(0, count));
     workspace.candidateRole.set(lists.candidateRole.subarray(0, count));
     workspace.candidateCaughtUp.set(lists.candidateCaughtUp.subarray(0, count));
 
@@ -146,11 +147,6 @@ export class StateByTask {
     for (let m = 0; m < diskStart.length; m++) {
       diskStart[m] = replicaCount + at(this.#onDiskByMember.start, m);
     }
-  }
-
-  /** Returns a copy of the candidates' offset sums; see {@link CandidateLists.candidateOffset}. */
-  offsets(): Float64Array {
-    return this.#candidates.lists.candidateOffset.slice(0, this.candidateCount);
   }
 
   #rebuild(): void {

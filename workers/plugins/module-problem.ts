@@ -70,18 +70,14 @@ function tasksOf(request: ModuleRequest, workspace: Workspace): readonly Task[] 
   });
 }
 
-function copiesOf(
-  { members, candidateOffset }: ModuleRequest,
-  workspace: Workspace,
-  t: number,
-): readonly Copy[] {
+function copiesOf({ members }: ModuleRequest, workspace: Workspace, t: number): readonly Copy[] {
   const { candidateStart, candidateMember, candidateRole, candidateCaughtUp } = workspace;
   const copies: Copy[] = [];
   for (let c = at(candidateStart, t); c < at(candidateStart, t + 1); c++) {
     const member = members[at(candidateMember, c)];
     const role = ROLES[candidateRole[c] as number];
     if (member === undefined || role === undefined) continue;
-    const offset = candidateOffset[c] as number;
+    const offset = workspace.candidateOffset[c] as number;
     copies.push({
       memberId: member.memberId,
       processId: member.processId,

@@ -1,6 +1,5 @@
 import { deserialize, serialize } from 'node:v8';
 import type { AssignableMember, GroupProblem } from '../../machines/model/assignment.ts';
-import { invariant } from '../../machines/model/errors.ts';
 import type { KeyValue } from '../../machines/model/topology.ts';
 import { workspaceBytes } from '../buffer/layout.ts';
 import type { EncodedProblem } from '../encoding/encode.ts';
@@ -12,8 +11,6 @@ import type { EncodedProblem } from '../encoding/encode.ts';
 export type ModuleRequest = {
   /** A copy of the problem's buffer, so the module cannot corrupt the original. */
   readonly workspaceCopy: Uint8Array;
-  /** Each candidate's offset sum: -1 if unreported, Infinity if restoration has not started. */
-  readonly candidateOffset: Float64Array;
   readonly groupId: string;
   /** Indexed by subtopology number. */
   readonly subtopologyIds: readonly string[];
@@ -39,13 +36,9 @@ type SerializedRequest = Omit<ModuleRequest, 'members'> & {
   readonly tagCounts: Int32Array;
 };
 
-/** Serializes a request with the V8 serializer. `encoded` must include the offset sums. */
+/** Serializes a request with the V8 serializer. */
 export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProblem): Buffer {
-  const { memberIds, candidateOffset } = encoded;
-  invariant(
-    candidateOffset !== undefined,
-    'a problem for a custom assignor is encoded with its offsets',
-  );
+  const { memberIds } = encoded;
   const { buffer, size } = encoded.workspace;
   const processIds: string[] = [];
   const instanceIds: (string | null)[] = [];
@@ -62,7 +55,6 @@ export function encodeModuleRequest(problem: GroupProblem, encoded: EncodedProbl
   });
   const request: SerializedRequest = {
     workspaceCopy: new Uint8Array(buffer, 0, workspaceBytes(size)).slice(),
-    candidateOffset,
     groupId: problem.groupId,
     subtopologyIds: encoded.numbering.subtopologyIds,
     rackAwareAssignmentTags: problem.rackAwareAssignmentTags,

@@ -16,6 +16,7 @@ import {
   withActivesOnly,
 } from '../../support/assignors/assignment-measures.ts';
 import { forEachState } from '../../support/assignors/assignment-scenario.ts';
+import { expectReferenceOrBetter } from '../../support/assignors/state-use.ts';
 import { referenceBalanced } from '../../support/reference/balanced.ts';
 import { referenceHighlyAvailable } from '../../support/reference/highly-available.ts';
 import { isReplay, seeds } from '../../support/seeds.ts';
@@ -105,12 +106,14 @@ for (const [assignor, reference] of [
   ['highly_available', referenceHighlyAvailable],
 ] as const) {
   describe(`${assignor} and its reference`, () => {
-    it('agree on every group', () => {
+    it('agree on every group, unless a revision is better', () => {
       for (const seed of seeds(50)) {
         forEachState(seed, 'small', (scenario) => {
           const problem = { ...scenario.problem, assignor };
           const result = assignDirectly(problem);
-          expect(result, `seed ${seed}`).to.deep.equal(reference(problem));
+          if (assignor === 'balanced')
+            expect(result, `seed ${seed}`).to.deep.equal(reference(problem));
+          else expectReferenceOrBetter(problem, reference, `seed ${seed}`);
           return result;
         });
       }
@@ -122,7 +125,8 @@ describe('highly_available compared with balanced', () => {
   it('balances at least as well and moves less than a tenth as many stateful tasks', () => {
     const moves = { balanced: 0, highly_available: 0 };
     const excess = { balanced: 0, highly_available: 0 };
-    for (const seed of SMALL) {
+    // The sums of Q3 are close, so 100 groups do not suffice to compare them.
+    for (const seed of seeds(400)) {
       forEachState(seed, 'small', ({ problem }) => {
         const owned = withActivesOnly(problem);
         const measured = (['balanced', 'highly_available'] as const).map((assignor) => {
@@ -143,7 +147,7 @@ describe('highly_available compared with balanced', () => {
     if (isReplay) return;
     expect(moves.highly_available / moves.balanced, 'moves').to.be.below(0.1);
     expect(excess.highly_available, 'Q3').to.be.at.most(excess.balanced);
-  });
+  }).timeout(60_000);
 });
 
 describe('highly_available with a stale member that has no tasks', () => {

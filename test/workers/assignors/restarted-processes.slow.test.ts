@@ -1,13 +1,12 @@
-import { expect } from 'chai';
 import type { AssignmentProblem } from '../../../machines/model/assignment.ts';
 import {
-  assignDirectly,
   assignmentMember as member,
   assignmentProblem as problem,
   tasks,
   withoutDuplicateClaims,
 } from '../../support/assignors/assignment.ts';
 import { SeededRandom } from '../../support/assignors/assignment-scenario.ts';
+import { expectReferenceOrBetter } from '../../support/assignors/state-use.ts';
 import { referenceHighlyAvailable } from '../../support/reference/highly-available.ts';
 import { referenceSticky } from '../../support/reference/sticky.ts';
 import { seeds } from '../../support/seeds.ts';
@@ -49,12 +48,12 @@ function diskScenario(seed: number): AssignmentProblem {
 }
 
 describe('a process that restarts with state on disk (Q9)', () => {
-  it('matches the reference for random ownership and stale members', () => {
+  it('matches or improves on the reference for random ownership and stale members', () => {
     for (const seed of seeds(400)) {
       const before = diskScenario(seed);
       for (const [assignor, reference] of REFERENCES) {
         const input = { ...before, assignor };
-        expect(assignDirectly(input), `${assignor}, seed ${seed}`).to.deep.equal(reference(input));
+        expectReferenceOrBetter(input, reference, `${assignor}, seed ${seed}`);
       }
     }
   }).timeout(20_000);

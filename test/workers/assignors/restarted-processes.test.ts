@@ -109,7 +109,7 @@ describe('a process that restarts with state on disk (Q9)', () => {
         }),
         member('b', { processId: 'P2' }),
         member('c', { active: tasks({ 0: [2, 4, 7] }) }),
-        member('d', { processId: 'P4', taskOffsets: offsets({ '0_6': 668n }) }),
+        member('d', { processId: 'P4', taskOffsets: offsets({ '0_6': 668n, '1_1': 1n }) }),
         member('e', { processId: 'P3', active: tasks({ 0: [6] }) }),
         member('f', {
           processId: 'P9',

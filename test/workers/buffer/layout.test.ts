@@ -20,7 +20,13 @@ const SIZE: ProblemSizes = {
   tagGroups: 1,
   candidates: 20,
 };
-const STATS: ProblemStats = { algorithm: 0, heldTasks: 5, replicaCandidates: 2, staleMembers: 0 };
+const STATS: ProblemStats = {
+  algorithm: 0,
+  heldTasks: 5,
+  replicaCandidates: 2,
+  staleMembers: 0,
+  acceptableRecoveryLag: 10_000,
+};
 
 /** Returns a function that checks whether two objects share a V8 hidden class. */
 function haveSameShape(): (a: object, b: object) => boolean {

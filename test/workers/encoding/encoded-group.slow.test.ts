@@ -46,13 +46,14 @@ const INPUTS = [
   'candidateDiskStart',
   'candidateMember',
   'candidateCaughtUp',
+  'candidateOffset',
   'candidateRole',
   'replicaStart',
   'diskStart',
   'candidateTask',
 ] as const;
 
-function inputsOf({ workspace, memberIds, numbering, candidateOffset }: EncodedProblem): object {
+function inputsOf({ workspace, memberIds, numbering }: EncodedProblem): object {
   const { size, stats } = workspace;
   const arrays = INPUTS.map((name) => [name, Array.from(workspace[name])]);
   return {
@@ -60,7 +61,6 @@ function inputsOf({ workspace, memberIds, numbering, candidateOffset }: EncodedP
     facts: stats,
     memberIds,
     ids: numbering.subtopologyIds,
-    candidateOffset: Array.from(candidateOffset ?? []),
     ...Object.fromEntries(arrays),
   };
 }
@@ -96,7 +96,7 @@ function shareUnchanged<V extends object>(
 function writeOnce(group: EncodedGroup, problem: GroupProblem): object {
   group.update(problem);
   group.readMembers();
-  const encoded = writeProblem(group, problem, new BufferPool(), true);
+  const encoded = writeProblem(group, problem, new BufferPool());
   const inputs = inputsOf(encoded);
   encoded.release();
   return inputs;
@@ -116,7 +116,7 @@ describe('EncodedGroup', () => {
           group.update(problem);
           while (!group.readMembers(7));
           if (seed % 2 === 0) group.updateIndex();
-          const incremental = writeProblem(group, problem, buffers, true);
+          const incremental = writeProblem(group, problem, buffers);
           const fromScratch = encodeProblem({ ...scenario.problem, ...request }, buffers);
           expect(inputsOf(incremental)).to.deep.equal(
             inputsOf(fromScratch),

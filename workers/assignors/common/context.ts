@@ -25,6 +25,10 @@ export type RunContext = {
   missingStandbys: number;
   /** Whether a restarted process has state on disk. */
   hasRestartedProcess: boolean;
+  /** Whether `highly_available` has had to exceed a process's share of a subtopology. */
+  isUneven: boolean;
+  /** Whether `revisePlacement` has changed the placement of the stateful tasks. */
+  isRevised: boolean;
 };
 
 /**
@@ -85,6 +89,8 @@ export function startRun(workspace: Workspace, { keepCurrent = false } = {}): Ru
     totalQuota: new Quota(remainingTasks + size.numStandbyReplicas * statefulCount, eligibleCount),
     missingStandbys: statefulCount * size.standbysPerTask,
     hasRestartedProcess: false,
+    isUneven: false,
+    isRevised: false,
   };
 }
 

@@ -20,7 +20,7 @@ export class ProcessMembers {
   /** Per process: a lower bound on the count of every member outside the window. */
   readonly #outsideMin: Int32Array;
 
-  /** The caller may increase `workspace.count` at any time but must never decrease it. */
+  /** The caller may increase `workspace.count` at any time. After a decrease, it must call {@link reset}. */
   constructor(workspace: Workspace) {
     this.#count = workspace.count;
     this.#member = workspace.processMember;
@@ -31,8 +31,12 @@ export class ProcessMembers {
     this.#level = workspace.processLevel;
     this.#outsideMin = workspace.processOutsideMin;
     this.#oneMemberPerProcess = workspace.size.members === workspace.size.processes;
+    this.reset();
+  }
+
+  reset(): void {
     if (this.#oneMemberPerProcess) return;
-    this.#head.set(this.#start.subarray(0, workspace.size.processes));
+    this.#head.set(this.#start.subarray(0, this.#head.length));
     this.#end.set(this.#head);
     this.#level.fill(0);
     this.#outsideMin.fill(0);

@@ -1,6 +1,6 @@
 import { at, type Workspace } from '../../buffer/layout.ts';
 import { countUnassigned } from '../../buffer/task-order.ts';
-import type { Shares } from './shares.ts';
+import type { Shares } from '../common/shares.ts';
 
 /**
  * Tracks the balance of one subtopology at a time. A subtopology is balanced if every process has

@@ -5,6 +5,7 @@
  * 1. Keep tasks on their current owner, up to the quota.
  * 2. Give unassigned tasks to members below the quota that have a replica or the state on disk.
  * 3. Give the rest to the least loaded process that has a member below the quota.
+ * 4. If that leaves a stopped task's copy unused, revise the stateful tasks (see ../revision/).
  *
  * Standbys are placed last (see ../standby/standbys.ts). Subtopologies are not balanced
  * individually.
@@ -28,23 +29,32 @@ import {
 } from '../common/context.ts';
 import type { LeastLoaded } from '../common/least-loaded.ts';
 import { listActives, listStandbys } from '../common/member-lists.ts';
+import { assignWithRevision } from '../revision/revise-placement.ts';
 import { placeStandbys } from '../standby/standbys.ts';
 import { keepActives } from './keep-actives.ts';
+import { hasUnusedCopy, reviseActives } from './revise-actives.ts';
 
 /**
  * Runs the assignor and fills the result arrays. workers/buffer/layout.ts defines the workspace
  * arrays and the terms used here.
  */
 export function assignSticky(workspace: Workspace): void {
+  const run = assignWithRevision((mayRevise) => assignActives(workspace, mayRevise));
+  listActives(workspace, workspace.count, COUNT_MASK);
+  if (workspace.size.standbysPerTask > 0) placeStandbys(run);
+  listStandbys(workspace, workspace.count, COUNT_MASK);
+}
+
+function assignActives(workspace: Workspace, mayRevise: boolean): RunContext {
   const run = startRun(workspace, { keepCurrent: true });
   for (const kind of ['stateful', 'stateless'] as const) {
     let unplacedCount = keepActives(run, kind);
     unplacedCount = placeOnLocalState(run, kind, unplacedCount);
     placeOnLeastLoaded(run, kind, unplacedCount);
+    if (mayRevise && kind === 'stateful' && hasUnusedCopy(workspace, unplacedCount))
+      reviseActives(run);
   }
-  listActives(workspace, workspace.count, COUNT_MASK);
-  if (workspace.size.standbysPerTask > 0) placeStandbys(run);
-  listStandbys(workspace, workspace.count, COUNT_MASK);
+  return run;
 }
 
 /** Assigns unplaced tasks to their candidates and returns the number still unplaced. */

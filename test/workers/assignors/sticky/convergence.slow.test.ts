@@ -10,6 +10,7 @@ import {
 } from '../../../support/assignors/assignment.ts';
 import { range } from '../../../support/assignors/assignment-measures.ts';
 import { SeededRandom } from '../../../support/assignors/assignment-scenario.ts';
+import { expectReferenceOrBetter } from '../../../support/assignors/state-use.ts';
 import { referenceSticky } from '../../../support/reference/sticky.ts';
 import { isReplay, seeds } from '../../../support/seeds.ts';
 
@@ -24,7 +25,7 @@ describe('assignSticky() with uneven processes, half of which have rack tags', (
       for (let run = 1; run <= 4; run++) {
         const result = assignDirectly(problem);
         if (seed % 10 === 0 && run < 3) {
-          expect(result, `P9, seed ${seed}`).to.deep.equal(referenceSticky(problem));
+          expectReferenceOrBetter(problem, referenceSticky, `P9, seed ${seed}`);
         }
         seen.push(JSON.stringify(result.members));
         problem = applyResult(problem, result);

@@ -10,6 +10,7 @@ import {
   withActivesOnly,
 } from '../../../support/assignors/assignment-measures.ts';
 import { forEachState } from '../../../support/assignors/assignment-scenario.ts';
+import { expectReferenceOrBetter } from '../../../support/assignors/state-use.ts';
 import { referenceSticky } from '../../../support/reference/sticky.ts';
 import { isReplay, seeds } from '../../../support/seeds.ts';
 
@@ -26,7 +27,7 @@ describe('assignSticky() over random groups that change', () => {
         // assignDirectly() validates every result with findViolation(), as production does.
         const { problem } = scenario;
         const result = assignDirectly(problem);
-        expect(result, 'P9').to.deep.equal(referenceSticky(problem));
+        expectReferenceOrBetter(problem, referenceSticky, 'P9');
         expect(byMember(scenario.shuffled()), 'P2').to.deep.equal(byMember(problem));
 
         let current = problem;
