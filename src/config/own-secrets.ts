@@ -23,12 +23,15 @@ const REMEDIES: Partial<Record<SettingName, string>> = {
 /** Hexadecimal or padded Base64 text, which may begin with a slash. */
 const GENERATED = /^([\da-f]{32,}|[a-z\d+/]+==?)$/i;
 
+/** A whole value that a template engine, a shell or the reader of a manual should have replaced. */
+export const TEMPLATE_TOKEN = /^(%\w+%|#?\{.*\}#?|<.*>|`.*`|__[A-Z_]+__|@+[\w.-]+@+)$/;
+
 /** What shells, config providers, Kubernetes, template engines and secret managers replace. */
 const REFERENCES = [
   /^\\?\$+[{(]/,
   /\$\{[\w.-]+(:[^}]*)?\}|\$\([A-Z_]+\)|[-_]\$[A-Z_]{3,}$/,
   /^\\?\$+[A-Za-z_][\w$:./-]*$/,
-  /^(%\w+%|#?\{.*\}#?|<.*>|`.*`|__[A-Z_]+__|@+[\w.-]+@+)$/,
+  TEMPLATE_TOKEN,
   /^(env|file|dir|directory|vault|arn):|^[a-z][a-z\d+]*:\/\/|^@Microsoft\.KeyVault\(/,
 ];
 

@@ -2,6 +2,7 @@
 
 import { BlockList, isIPv6 } from 'node:net';
 import { isLegalTopicName } from '../../../../machines/topology/topology.ts';
+import { TEMPLATE_TOKEN } from '../../../config/own-secrets.ts';
 import { isValidUserName } from './users-file.ts';
 
 export type Mistake = {
@@ -15,11 +16,19 @@ const ATTRIBUTE = String.raw`[\w.-]+=(?! )(?:\\.|[^,+\\])*(?<![^\\] )`;
 const SUBJECT = new RegExp(`^${ATTRIBUTE}(?:[,+]${ATTRIBUTE})*$`, 'su');
 const SECOND_PRINCIPAL = /(?<!\\)[,;] *User:/i;
 const INVISIBLE = /[\p{C}\p{Default_Ignorable_Code_Point}]/u;
-const VARIABLE = /\$(?=[{(]|[A-Z_][A-Z\d_]+\b)|\{(?=\{)/u;
+/** Real names such as `$Default`, `Orders$inner` and `caf%C3%A9` do not match. */
+const VARIABLE = anyOf(
+  /\$(?=[{(]|[A-Z_][A-Z\d_]+\b)|(?<![\p{L}\d])\$(?=[a-z])/u,
+  /\{(?=\{)|(?<!\\)<(?=[^<>]*>)|%(?=[A-Z_]{3,}%)/u,
+  TEMPLATE_TOKEN,
+);
 /** List separators and quotation marks that the syntax of a subject does not use. */
 const PUNCTUATION = /[|，；、`\p{Pi}\p{Pf}]|'$/u;
-/** Adds the other list separators, wildcards, and the start of a quotation or a list. */
-const UNUSUAL = anyOf(INVISIBLE, VARIABLE, PUNCTUATION, /[,;*]|^['[]/u);
+/** Adds the other list separators, wildcards, and the start of a quotation, a list or a pattern. */
+const UNUSUAL = anyOf(INVISIBLE, VARIABLE, PUNCTUATION, /[,;*]|^['[^]/u);
+const UNUSUAL_IN_USER = anyOf(UNUSUAL, /^(?:User|user|USER):/u);
+/** A group usually ends its line, so a `#` is probably a comment that lacks its space. */
+const UNUSUAL_IN_GROUP = anyOf(UNUSUAL, /#/u);
 /** A subject has commas and escaped semicolons, and that of a wildcard certificate has `=*.`. */
 const UNUSUAL_IN_SUBJECT = anyOf(
   INVISIBLE,
@@ -43,7 +52,7 @@ export function checkPrincipal(name: string, isQuoted: boolean): Mistake | undef
     return { matchesNothing: !(isQuoted && canBeUser), cause };
   }
   if (SUBJECT.test(name)) return checkFreeName('user', name, isQuoted, UNUSUAL_IN_SUBJECT);
-  if (canBeUser) return checkFreeName('user', name, isQuoted);
+  if (canBeUser) return checkFreeName('user', name, isQuoted, UNUSUAL_IN_USER);
   if (name.includes('='))
     return unmatchable(
       `"${name}" is not a certificate's subject. Write it as in "CN=ops,O=Acme Ltd", without spaces around "," and "=", and with "\\" before a "," or "+" in a value.`,
@@ -53,16 +62,21 @@ export function checkPrincipal(name: string, isQuoted: boolean): Mistake | undef
   return unmatchable(`"${name}" cannot be a user's name, because of ${reason}.`);
 }
 
-/** Almost any text can name a group or a user, so quotes confirm an unusual character. */
-export function checkFreeName(
+export function checkGroup(name: string, isQuoted: boolean): Mistake | undefined {
+  return checkFreeName('group', name, isQuoted, UNUSUAL_IN_GROUP);
+}
+
+/** Almost any text can name a group or a user, so quotes confirm an unusual one. */
+function checkFreeName(
   subject: 'user' | 'group',
   name: string,
   isQuoted: boolean,
-  unusual = UNUSUAL,
+  unusual: RegExp,
 ): Mistake | undefined {
-  const character = isQuoted ? undefined : unusual.exec(name)?.[0];
-  if (character === undefined) return undefined;
-  const cause = `"${name}" is read as the name of one ${subject}, including ${describe(character)}. If that is intended, put the field in straight double quotes.`;
+  const found = isQuoted ? undefined : unusual.exec(name)?.[0];
+  if (found === undefined) return undefined;
+  const part = [...found].length === 1 ? describe(found) : `"${found}"`;
+  const cause = `"${name}" is read as the name of one ${subject}, including ${part}. If that is intended, put the field in straight double quotes.`;
   return { matchesNothing: false, cause };
 }
 

@@ -83,10 +83,10 @@ describe('AclTable', () => {
 describe('parseAcls()', () => {
   it('reads quotes, comments and Windows line ends', () => {
     const text =
-      '# a " comment\r\n\r\n DENY\t"User:CN=a b,O=c" Read,ALTER_CONFIGS Group Literal a#b # why\r\n';
+      '# a " comment\r\n\r\n ALLOW\t"User:CN=a b,O=c" Read,ALTER_CONFIGS Group Literal a#b # why\r\n';
     expect(parseAcls(text)).to.deep.equal([
       {
-        permission: 'DENY',
+        permission: 'ALLOW',
         principal: 'User:CN=a b,O=c',
         operations: ['READ', 'ALTER_CONFIGS'],
         resourceType: 'GROUP',
@@ -154,11 +154,15 @@ describe('parseAcls()', () => {
   const unusualNames = [
     ...['“orders”', "'orders'", '„orders“', '`orders`', 'orders,payments', 'orders，payments'],
     ...['orders|payments', '[orders]', 'orders\u200b', 'orders\ufe0f', `\${GROUP}`, '$GROUP'],
-    ...['$GROUP_1', 'orders-$STAGE', '{{group}}'],
+    ...['$GROUP_1', 'orders-$STAGE', '{{group}}', '$group', 'orders_$stage', 'orders#x'],
+    ...['<group>', 'orders-<stage>', '%GROUP%', '%group%', 'orders-%STAGE%', '^orders$', '^orders'],
+    ...['{group}', '__GROUP__', '@group@'],
   ];
   const unusualUsers = [
     ...['intern,guest', 'int*', `\${USER}`, 'CN=ops\u200b', 'CN=int*', 'CN=*,OU=interns'],
     ...[`CN=\${USER}`, 'CN=$USER,O=a', 'CN=intern;CN=guest', 'CN=“intern”', "CN='intern',O=a"],
+    ...['User:intern', 'user:intern', 'User:CN=intern', '$user', '<user>', '%USER%', '^intern$'],
+    ...['CN=$user', 'CN=<user>,O=a', 'CN=%USER%'],
   ];
   for (const [before, field, after] of [
     ...unusualNames.map((name) => ['User:a All group literal', name, '']),
@@ -174,6 +178,12 @@ describe('parseAcls()', () => {
       expect(parseAcls(`deny ${before} "${field}" ${after}`)).to.have.length(1);
     });
   }
+
+  it('names a repeated "User:" as the mistake', () => {
+    expect(() => parseAcls('deny User:User:intern All group literal g')).to.throw(
+      '"User:intern" is read as the name of one user, including "User:". If that',
+    );
+  });
 
   it('rejects "deny" for two principals in one pair of quotes', () => {
     expect(() => parseAcls('deny "User:a,User:b" All group literal g')).to.throw(
@@ -194,6 +204,10 @@ describe('parseAcls()', () => {
       `deny User:o'neil@example.com All topic prefixed ${'s'.repeat(249)} ::1`,
       'deny "User:a,b" All group literal "a,b" ::ffff:192.0.2.7',
       'deny User:HOST$ All group literal $Default',
+      'deny User:a_example.com#EXT#@example.org All group literal Orders$inner',
+      'deny User:Users All group literal caf%C3%A9%20a%20b',
+      'deny User:a All group prefixed __',
+      String.raw`deny User:CN=a\<b\> All group literal orders->billing`,
       'deny User:CN=*.example.com All group literal a',
       String.raw`deny User:CN=o'neil\;x,O=HOST$ All group literal Orders$Inner`,
       'deny User:CN=User:a,O=b All group literal заказы',
