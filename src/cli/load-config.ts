@@ -31,14 +31,14 @@ export function loadConfig(
 ): { readonly config: Config; readonly warnings: readonly string[] } {
   const issues: ConfigIssue[] = [];
   const properties = readProperties(flags.config, issues);
-  // This is usually an unset shell variable, and would mean connections without TLS and SASL.
-  if (flags.upstreamConfig?.trim() === '')
-    issues.push({
-      key: '--upstream-config',
-      location: 'command line',
-      actual: '',
-      expected: 'a file path',
-    });
+  // An empty flag is usually an unset shell variable. It would mean a server without the cluster's
+  // authentication, or connections without TLS and SASL.
+  for (const [key, value, expected] of [
+    ['--upstream', flags.upstream, "the cluster's addresses"],
+    ['--upstream-config', flags.upstreamConfig, 'a file path'],
+  ] as const) {
+    if (value?.trim() === '') issues.push({ key, location: 'command line', actual: '', expected });
+  }
   const input = {
     flags: [...parseSetFlags(flags.set ?? [], issues), ...dedicatedFlags(flags)],
     environment: io.environment,

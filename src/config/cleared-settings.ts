@@ -13,6 +13,8 @@ import { upstreamSecuritySettings } from './settings/upstream-security.ts';
 const SECURITY_SETTINGS = new Set([
   ...Object.keys(listenerSecuritySettings),
   ...Object.keys(upstreamSecuritySettings),
+  // Without it, the server runs standalone, and the cluster no longer authenticates its clients.
+  'upstream.bootstrap.servers',
   'gateway.client.keys.dir',
   'ha.peer.secret',
   'admin.allowed.hosts',

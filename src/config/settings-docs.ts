@@ -40,7 +40,7 @@ Settings come from these sources, in order of precedence:
 3. The properties file given with \`--config\`.
 4. The default. Where two defaults are listed, \`protocol.profile\` selects one.
 
-An empty variable may not clear a security setting of a file. Nor may a repeated key, with an empty value, \`PLAINTEXT\`, \`none\` or \`requested\`.
+An empty variable may not clear a file's security setting or upstream cluster. Nor may a repeated key, with an empty value, \`PLAINTEXT\`, \`none\` or \`requested\`.
 To clear such a setting, use \`--set name=\`.
 
 If the configuration is invalid, Headgate reports up to 200 errors and exits with code 2. Kafka broker settings that are not listed
@@ -104,8 +104,8 @@ Headgate looks for rules in the [ACL file](security.md#standalone-users-and-acls
 | Topic name or prefix | Is not allowed by Kafka, which accepts only letters, digits, \`.\`, \`_\` and \`-\`. |
 | Host | Is unspecified (\`0.0.0.0\`, \`::\`), multicast or \`255.255.255.255\`, or is link-local IPv6 without its interface (\`fe80::1%eth0\`). |
 
-A misspelt group or user name cannot be detected. One with a list separator, \`*\`, a variable, other quotation marks or an invisible
-character counts as a mistake, unless it is in straight double quotes.
+A misspelt group or user name cannot be detected. One with a list separator, \`*\`, a variable such as \`$name\` or \`<name>\`, other quotation marks or an invisible
+character counts as a mistake, unless it is in straight double quotes. So do a leading \`^\`, a repeated \`User:\` and a group's \`#\`.
 `;
 
 /** Generates `docs/reference/settings.md` from the setting definitions. */

@@ -44,19 +44,33 @@ export function resolveUpstreamSecurity(
   };
   const { input, ...resolved } = resolveClientSecurity(readInput, readFile, issues);
   const parsed = new Map<SettingName, ParsedEntry>(resolved.parsed);
-  if (entries.has(SERVERS)) return { ...resolved, parsed };
-
   const fromFile = input.entries.filter(({ source }) => source === 'upstream.config');
+  const isConfigured = fromFile.length > 0 || resolved.security.protocol !== 'PLAINTEXT';
+  const given = entries.get(SERVERS);
+  if (given !== undefined) {
+    if (isConfigured) reportEmptyServers(given, issues);
+    return { ...resolved, parsed };
+  }
+
   const servers = fromFile.find(({ key }) => key === 'bootstrap.servers');
   if (servers?.text.trim()) {
     // The Java client ignores a listener name in front of an address.
     const expandAddresses = (text: string) => input.expand(text).replace(/\w+:\/\//g, '');
     parsed.set(SERVERS, parseWithReferences(servers, SERVERS, expandAddresses, issues));
-  } else if (fromFile.length > 0 || resolved.security.protocol !== 'PLAINTEXT') {
+  } else if (isConfigured) {
     const expected = "the cluster's addresses, because the connections to it are configured";
     issues.push({ key: SERVERS, location: 'not set', actual: null, expected });
   }
   return { ...resolved, parsed };
+}
+
+/** An empty value is usually an unset variable, so only `--set` may turn a gateway off with one. */
+function reportEmptyServers({ key, location, text, source }: Entry, issues: ConfigIssue[]): void {
+  if (text.trim() !== '' || source === 'flag') return;
+  // An entry that clears an earlier one has been reported already.
+  if (issues.some((issue) => issue.key === key && issue.location === location)) return;
+  const reason = `the value is empty, so Headgate would run standalone although the connections to a cluster are configured. Give it the cluster's addresses, or remove it. To run standalone, use "--set ${SERVERS}=".`;
+  issues.push({ key, location, actual: null, reason });
 }
 
 /** An empty file is rejected, because it usually means that a template or a mount has failed. */

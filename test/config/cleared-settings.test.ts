@@ -19,6 +19,7 @@ const SETTINGS = {
   'ha.peer.secret': TOKEN,
   'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
   'ssl.client.auth': 'required',
+  'upstream.bootstrap.servers': 'localhost:1',
   'upstream.config': 'client.properties',
   'upstream.ssl.truststore.location': 'truststore.jks',
   'upstream.ssl.endpoint.identification.algorithm': 'https',
@@ -97,6 +98,50 @@ describe('clearing a security setting', () => {
     expect(files).to.be.instanceOf(ReloadingFiles);
     files?.refresh((warning) => warnings.push(warning));
     expect(warnings.join()).to.match(/the previous version stays in use: .*the key is repeated/);
+  });
+
+  describe('of the upstream cluster', () => {
+    const SERVERS = 'upstream.bootstrap.servers';
+    const EMPTY = { [environmentKey(SERVERS)]: ' ' };
+    const REASON = `the value is empty, so Headgate would run standalone although the connections to a cluster are configured. Give it the cluster's addresses, or remove it. To run standalone, use "--set ${SERVERS}=".`;
+    let connections: readonly string[];
+    before(() => {
+      const client = join(folder, 'cluster.properties');
+      writeFileSync(client, CLIENT);
+      connections = [`upstream.config=${client}`, 'upstream.security.protocol=SSL'];
+    });
+
+    it('refuses empty addresses if the connections to the cluster are configured', () => {
+      for (const text of connections) {
+        expect(() => load(text, EMPTY)).to.throw(
+          `${environmentKey(SERVERS)} (environment): ${REASON}`,
+        );
+        expect(() => load(`${text}\n${SERVERS}=`)).to.throw(
+          `${SERVERS} (${file}, line 2): ${REASON}`,
+        );
+      }
+    });
+
+    it("reports an empty variable once if it also clears a file's addresses", () => {
+      expect(() => load(`${connections[0]}\n${SERVERS}=localhost:1`, EMPTY))
+        .to.throw('the variable is empty')
+        .with.property('issues')
+        .that.has.length(1);
+    });
+
+    it('runs standalone with --set, or if no cluster is configured', () => {
+      for (const text of connections)
+        expect(load(text, EMPTY, [`${SERVERS}=`]).upstream).to.equal(undefined);
+      expect(load(`${SERVERS}=`, EMPTY).upstream).to.equal(undefined);
+    });
+
+    it('refuses an empty --upstream', async () => {
+      const io = new FakeIo();
+      expect(await io.run('config', '--check', '--upstream', '')).to.equal(2);
+      expect(io.errors).to.contain(
+        `--upstream = "" (command line): expected the cluster's addresses`,
+      );
+    });
   });
 
   it('refuses an empty flag in place of a file that turns TLS on', async () => {
