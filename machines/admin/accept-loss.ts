@@ -50,7 +50,7 @@ const IF_CREATED_AGAIN =
   "If a producer has created the topic again, with the brokers' default partition count and configs, first stop all instances and delete it.";
 
 const SET_ASIDE =
-  'The Java library sets each local copy of a recreated changelog aside for seven days, and logs where. Without the library, save any copy that you need before you start its instance.';
+  'If you need that state, save the state directories before you start an instance. The Java library sets a copy aside only for a task that its instance gets again, and for seven days.';
 
 const CONSEQUENCES: Readonly<Record<Role, { readonly lost: string; readonly planned: string }>> = {
   changelog: {

@@ -199,7 +199,7 @@ export function describeLoss(
     ...sentence(
       changelogs,
       () =>
-        'Keep the state directories, which may hold the only copy. Once the application runs again, the Java library sets that copy aside for only seven days.',
+        'Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again.',
     ),
     inputs.length === names.length
       ? `To read the new topic from its start, stop all instances and run "headgate groups reset-offsets ${quoteForShell(groupId)} ${topicOptions(inputs)} --to-earliest --execute".`

@@ -59,7 +59,7 @@ describe('groups accept-loss', () => {
     const loss = io.output;
     expect(loss).to.match(/^orders-counts-changelog \(changelog, lost\)\n {2}The state .*\.\n$/);
     expect(loss).to.contain(
-      'sets each local copy of a recreated changelog aside for seven days, and logs where',
+      'If you need that state, save the state directories before you start an instance. The Java library sets a copy aside only for a task that its instance gets again, and for seven days.',
     );
     expect(io.errors).to.equal(
       'Dry run: nothing was changed. Add --execute to accept the loss, which deletes nothing.\n',

@@ -121,7 +121,7 @@ describe('the diagnosis of state that is lost or at risk', function () {
       severity: 'error',
       text: 'a changelog was deleted with the state in it (lost-counts-changelog)',
       advice:
-        'Keep the state directories, which may hold the only copy. Once the application runs again, the Java library sets that copy aside for only seven days. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss lost --topic lost-counts-changelog".',
+        'Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss lost --topic lost-counts-changelog".',
     };
     const expectLoss = async (verdict: string) => {
       expect((await overview('lost')).verdict).to.equal(verdict);

@@ -9,7 +9,7 @@ const REPARTITION = 'g-keys-repartition';
 const reader = subtopology('0', { sourceTopics: ['a', 'b'], repartitionSinkTopics: [REPARTITION] });
 const counter = subtopology('1', { repartitionSourceTopics: [topicInfo(REPARTITION)] });
 const APP = topology(reader, { ...counter, stateChangelogTopics: [topicInfo(CHANGELOG)] });
-const LOST_CHANGELOG = `A changelog was deleted with the state in it (${CHANGELOG}). Keep the state directories, which may hold the only copy. Once the application runs again, the Java library sets that copy aside for only seven days. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss g --topic ${CHANGELOG}".`;
+const LOST_CHANGELOG = `A changelog was deleted with the state in it (${CHANGELOG}). Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss g --topic ${CHANGELOG}".`;
 const REFUSED = `STREAMS_INVALID_TOPOLOGY: ${LOST_CHANGELOG}`;
 const STOPPED = ['INCORRECTLY_PARTITIONED_TOPICS'];
 
