@@ -11,6 +11,7 @@ import { releasedMainFile } from '../released-build.ts';
 import { fetchWithToken } from '../security/admin-token.ts';
 import { waitFor } from '../wait-for.ts';
 import { type Haproxy, startHaproxy } from './haproxy.ts';
+import { unexpectedWarnings } from './instance-warnings.ts';
 
 /** The instances use equal ports, as on separate machines. Linux has all these loopback addresses. */
 export const INSTANCE_HOSTS = ['127.0.0.2', '127.0.0.3', '127.0.0.4'] as const;
@@ -84,9 +85,11 @@ export class InstanceSet {
     return [...lines, ...this.#balancers.flatMap(({ log }) => log)];
   }
 
-  /** The lines of {@link log} in which an instance warns or reports an error. */
+  /** The {@link unexpectedWarnings} of every instance that has run. */
   get warnings(): readonly string[] {
-    return this.log.filter((line) => /"level":"(warn|error|fatal)"/.test(line));
+    return this.#started.flatMap(({ host, child }) =>
+      unexpectedWarnings(child.err).map((line) => `${host} ${line}`),
+    );
   }
 
   /** The load balancers that have run, oldest first. */
