@@ -23,9 +23,18 @@ function print(line: string): void {
   writeSync(1, `${line}\n`);
 }
 
+/** Node.js fails if it collects an open file, and no mode closes its store. */
+const stores: LevelKeyValues[] = [];
+
+async function openStore(folder: string): Promise<LevelKeyValues> {
+  const store = await LevelKeyValues.open({ folder, shardCount });
+  stores.push(store);
+  return store;
+}
+
 async function open(folder: string): Promise<void> {
   try {
-    await LevelKeyValues.open({ folder, shardCount });
+    await openStore(folder);
     print('opened');
   } catch (thrown) {
     print(thrown instanceof StoreError ? `${thrown.fault} ${thrown.message}` : String(thrown));
@@ -33,7 +42,7 @@ async function open(folder: string): Promise<void> {
 }
 
 async function appendUntilKilled(folder: string, shards: number): Promise<void> {
-  const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), immediateClock);
+  const log = new LevelLog(await openStore(folder), immediateClock);
   const appendForever = async (shard: number): Promise<void> => {
     let epoch = 0;
     await log.load(
@@ -54,7 +63,7 @@ async function appendUntilKilled(folder: string, shards: number): Promise<void> 
 }
 
 async function appendPastFailure(folder: string): Promise<void> {
-  const log = new LevelLog(await LevelKeyValues.open({ folder, shardCount }), immediateClock);
+  const log = new LevelLog(await openStore(folder), immediateClock);
   const metadata = 'x'.repeat(3_000);
   const append = (epoch: number) =>
     log
