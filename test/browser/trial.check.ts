@@ -34,14 +34,19 @@ describe('the trial in docs/getting-started.md, with a slowed restoration', func
 });
 
 describe('the trial in docs/getting-started.md, with a restoration of a few seconds', function () {
-  followTrial(this, BRIEF, ({ stop, stopInOutput, drain }) => {
+  followTrial(this, BRIEF, ({ stop, stopInOutput, drain, drainInOutput }) => {
+    // Headgate does not see a client close a task, or open it and commit. A drain's pause is only that work.
+    const unseenMs = Math.max(...drainInOutput);
+    // A restoration ends between two reports, which are a second apart.
+    const expectClose = (ms: number, outputMs: number, label: string) =>
+      expect(ms, label).to.be.within(outputMs - unseenMs - 1_500, outputMs + 1_500);
     expect(Math.max(...stopInOutput)).to.be.above(3_000);
-    expect(Math.max(...stop)).to.be.closeTo(Math.max(...stopInOutput), 1_500);
+    expectClose(Math.max(...stop), Math.max(...stopInOutput), 'the longest pause');
     for (const [task, ms] of stop.entries()) {
       const outputMs = stopInOutput[task] ?? expect.fail(`Task ${task} has no output`);
       // The first tasks can be restored before the first report. The timeline then says "at least".
       if (ms < NOTABLE_PAUSE_MS) expect(ms, `the bound of task ${task}`).to.be.at.most(outputMs);
-      else expect(ms, `the pause of task ${task}`).to.be.closeTo(outputMs, 1_500);
+      else expectClose(ms, outputMs, `the pause of task ${task}`);
     }
     expect(Math.max(...drain)).to.be.below(Math.max(...stop) / 2);
   });
