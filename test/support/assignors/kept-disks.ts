@@ -9,6 +9,8 @@ import { SeededRandom } from './assignment-scenario.ts';
 /** The offset of each copy, by task. */
 type Disk = Map<string, bigint>;
 
+type Shape = { pods: number; threads: number; taskCounts: readonly number[]; standbys: number };
+
 export class KeptDisks {
   readonly random: SeededRandom;
   readonly pods: readonly string[];
@@ -21,32 +23,39 @@ export class KeptDisks {
   /**
    * Grows a random group one pod at a time. Each disk then has only its pod's present tasks.
    *
-   * @param shape Replaces the random shape by this many single-threaded pods and tasks.
+   * @param shape Replaces the random shape by equal pods without tags, and these stateful subtopologies.
    */
-  constructor(seed: number, assignor: string, shape?: { pods: number; tasks: number }) {
+  constructor(seed: number, assignor: string, shape?: Shape) {
     const random = new SeededRandom(seed);
     this.random = random;
     const podCount = shape?.pods ?? random.between(2, 8);
     this.pods = random.shuffled(range(1, podCount)).map((pod) => `pod-${pod}`);
     const [threads, areEqual] = [random.between(1, 3), random.isTrue(0.8)];
     for (const pod of this.pods) {
-      this.#threads.set(pod, shape ? 1 : areEqual ? threads : random.between(1, 3));
+      this.#threads.set(pod, shape?.threads ?? (areEqual ? threads : random.between(1, 3)));
       this.#disks.set(pod, new Map());
     }
-    const subtopologies = range(0, shape ? 0 : random.between(0, 3)).map((id) => ({
+    const taskCounts =
+      shape?.taskCounts ?? range(0, random.between(0, 3)).map(() => random.between(4, 12));
+    const subtopologies = taskCounts.map((taskCount, id) => ({
       subtopologyId: `${id}`,
-      taskCount: shape?.tasks ?? random.between(4, 12),
-      stateful: id === 0 || random.isTrue(0.8),
+      taskCount,
+      stateful: id === 0 || shape !== undefined || random.isTrue(0.8),
     }));
     this.#problem = assignmentProblem({
       assignor,
       subtopologies,
-      numStandbyReplicas: shape ? 0 : random.pick([0, 0, 1, 2]),
-      rackAwareAssignmentTags: random.isTrue(0.3) ? ['zone'] : [],
+      numStandbyReplicas: shape?.standbys ?? random.pick([0, 0, 1, 2]),
+      rackAwareAssignmentTags: !shape && random.isTrue(0.3) ? ['zone'] : [],
     });
     for (const pod of this.pods) this.#assign(this.#withPod(pod));
     for (const disk of this.#disks.values())
       for (const [task, offset] of disk) if (offset < this.#endOffset) disk.delete(task);
+  }
+
+  /** The number of copies on the fullest disk. */
+  get mostCopies(): number {
+    return Math.max(...this.#disks.values().map(({ size }) => size));
   }
 
   /** Restarts each pod in turn. Returns the problem of each return. */
@@ -138,7 +147,9 @@ export const STARTS: Record<string, (seed: number, assignor: string) => Assignme
       .start(),
   'a random half of the other copies': (...group) => withHalfOfAllCopies(new KeptDisks(...group)),
   'a random half of the other copies, for three pods and six tasks': (...group) =>
-    withHalfOfAllCopies(new KeptDisks(...group, { pods: 3, tasks: 6 })),
+    withHalfOfAllCopies(
+      new KeptDisks(...group, { pods: 3, threads: 1, taskCounts: [6], standbys: 0 }),
+    ),
   'too few copies for all tasks': (...group) => {
     const disks = new KeptDisks(...group);
     const { random } = disks;

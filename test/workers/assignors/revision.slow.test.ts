@@ -1,11 +1,14 @@
 import { expect } from 'chai';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
+import { range, sum } from '../../support/assignors/assignment-measures.ts';
+import { SeededRandom } from '../../support/assignors/assignment-scenario.ts';
 import { KeptDisks, STARTS } from '../../support/assignors/kept-disks.ts';
 import {
   bestStateUse,
   expectReferenceOrBetter,
   stateUseOf,
 } from '../../support/assignors/state-use.ts';
+import { roomForTasks } from '../../support/assignors/volume-room.ts';
 import { referenceHighlyAvailable } from '../../support/reference/highly-available.ts';
 import { referenceSticky } from '../../support/reference/sticky.ts';
 import { isReplay, seeds } from '../../support/seeds.ts';
@@ -61,4 +64,26 @@ describe('a pod that returns with its disk in a rollout', function () {
       }
     });
   }
+});
+
+describe("the manual's rule for the room on a volume", () => {
+  it('allows for every copy that a rollout leaves, and for no more in some groups', () => {
+    const unused = seeds(300).map((seed) => {
+      const random = new SeededRandom(seed);
+      const [pods, threads] = [random.between(2, 12), random.between(1, 3)];
+      const taskCounts = range(1, random.between(1, 3)).map(() => random.between(4, 60));
+      const standbys = random.pick([0, 0, 1, 2]);
+      const disks = new KeptDisks(seed, 'highly_available', {
+        pods,
+        threads,
+        taskCounts,
+        standbys,
+      });
+      disks.rollOut();
+      const room = sum(taskCounts.map((tasks) => roomForTasks(tasks, pods, standbys)));
+      expect(disks.mostCopies, `seed ${seed}`).to.be.at.most(room);
+      return room < sum(taskCounts) ? room - disks.mostCopies : undefined;
+    });
+    if (!isReplay) expect(unused).to.include(0);
+  }).timeout(120_000);
 });

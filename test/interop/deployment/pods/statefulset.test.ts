@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { GroupStateResponse } from '../../../../src/admin/views.ts';
+import { roomForTasks } from '../../../support/assignors/volume-room.ts';
 import { extendedSuite } from '../../../support/extended.ts';
 import { Cluster } from '../../../support/kubernetes/cluster.ts';
 import { createAuthority } from '../../../support/security/certificates.ts';
@@ -21,9 +22,9 @@ const SET = `statefulset/${APP}`;
 const MANIFEST = 'docs/examples/deployment/direct-statefulset.yaml';
 const PAGE = 'examples/deployment/README';
 const TASKS = 6;
+/** The pods do not divide the tasks, so the assignor has to choose those with the larger share. */
+const PODS = 4;
 const STOP_MS_MAX = 20_000;
-/** PodApplication.java needs this long to restore one task from offset 0. */
-const RESTORATION_MS = 33_000;
 /** The library logs one of these about a copy that may be stale. */
 const STALE_COPY = /is discarded and restored|is set aside in|may be stale/;
 
@@ -42,11 +43,16 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     progress = new Progress(cluster.logs);
     await startWithBroker(cluster, progress, createAuthority(), [APP]);
     await cluster.shell(commandsOf('deployment', 'helm install'));
-    await createVolumes(cluster, ['first', 'second', 'third']);
-    await cluster.shell(`kubectl apply -f <(sed '${LARGE_STATE}' ${MANIFEST})`);
+    await createVolumes(cluster, ['a', 'b', 'c', 'd']);
+    // Four JVMs on one small node start more than 3 s apart, for which the manual advises this config.
+    await cluster.shell(
+      `kubectl exec deployment/headgate -- headgate groups config ${APP} --set streams.initial.rebalance.delay.ms=10000`,
+    );
+    const edits = `${LARGE_STATE}; s/replicas: 3/replicas: ${PODS}/`;
+    await cluster.shell(`kubectl apply -f <(sed '${edits}' ${MANIFEST})`);
     const isFilled = () => progress.events('output').some(({ offset }) => offset > FILLED_OFFSET);
     await waitFor('the state', isFilled, progress.waiting(APP));
-    await balanced(3);
+    await balanced(PODS);
   });
 
   afterEach('no copy counts as stale', () => {
@@ -72,7 +78,9 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
       const { state, members }: GroupStateResponse = JSON.parse(
         await cluster.shell(`kubectl exec deployment/headgate -- ${curl}`),
       );
-      const shares = members.filter(({ assigned }) => assigned.active.length === TASKS / pods);
+      const shares = members.filter(
+        ({ assigned }) => Math.abs(assigned.active.length - TASKS / pods) < 1,
+      );
       return state === 'Stable' && shares.length === pods && members.length === pods;
     };
     await waitFor('even shares', hasShares, progress.waiting(APP));
@@ -96,53 +104,44 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
   it('restarts with exact output, and pauses no task for 5 s', async () => {
     const startMs = Date.now();
     await cluster.shell(`kubectl rollout restart ${SET}`);
-    await balanced(3);
+    await balanced(PODS);
     const waitMs = await progress.catchUp(APP, startMs);
     console.log(`      longest wait: ${waitMs} ms; drains: ${progress.drainsMs(startMs)} ms`);
-    expect(activeTasksAtStops(startMs)).to.deep.equal([0, 0, 0]);
+    expect(activeTasksAtStops(startMs)).to.deep.equal(Array(PODS).fill(0));
     expect(waitMs).to.be.at.most(5_000);
   });
 
-  it('scales to two pods and back to three with exact output', async () => {
-    const startMs = Date.now();
-    await scale(2);
-    await balanced(2);
-    await scale(3);
-    await balanced(3);
-    console.log(`      longest wait: ${await progress.catchUp(APP, startMs)} ms`);
-    expect(activeTasksAtStops(startMs)).to.deep.equal([0]);
+  it("has needed no more room on a volume than the manual's rule allows for", () => {
+    expect(peaks.size).to.equal(PODS);
+    expect(Math.max(...peaks.values())).to.be.at.most(roomForTasks(TASKS, PODS));
   });
 
-  it('has needed at least twice the room of a share on a volume', () => {
-    expect(Math.max(...peaks.values())).to.be.at.least((2 * TASKS) / 3);
-  });
-
-  /** Returns the restorations that follow the start. */
-  async function stopAndStart() {
+  async function stopAndStart(): Promise<void> {
     const stopMs = Date.now();
     await scale(0);
     const startMs = Date.now();
     console.log(`      the stop took ${startMs - stopMs} ms`);
     expect(startMs - stopMs).to.be.at.most(STOP_MS_MAX);
-    await scale(3);
-    await balanced(3);
+    await scale(PODS);
+    await balanced(PODS);
     const restorations = progress.events('restore', startMs);
-    const fromCopies = restorations.filter(({ offset }) => offset > 0);
-    expect(new Set(fromCopies.map(({ partition }) => partition)).size).to.equal(TASKS);
-    const startedMs = progress.events('start', startMs).at(-1)?.atMs ?? Number.NaN;
-    const outputs = progress.events('output', startedMs);
-    const firstOutputs = outputs.filter(
-      (output) => output === outputs.find(({ key }) => key === output.key),
-    );
-    const resumeMs = Math.max(...firstOutputs.map(({ atMs }) => atMs)) - startedMs;
-    const fromZero = restorations.length - fromCopies.length;
-    console.log(`      all tasks ran after ${resumeMs} ms; restorations from 0: ${fromZero}`);
-    expect(resumeMs).to.be.below(RESTORATION_MS);
-    return restorations;
+    expect(new Set(restorations.map(({ partition }) => partition)).size).to.equal(TASKS);
+    expect(restorations.filter(({ offset }) => offset === 0)).to.deep.equal([]);
   }
 
-  // While volumes have extra copies, the assignor can give a task to the one pod without a copy.
-  it('scales to zero within 20 s, and resumes every task from a copy', stopAndStart);
+  it('scales to zero within 20 s, and starts without restoring a task from offset 0, eight times', async () => {
+    for (let start = 0; start < 8; start++) await stopAndStart();
+  });
+
+  it('scales in by one pod and out again with exact output', async () => {
+    const startMs = Date.now();
+    await scale(PODS - 1);
+    await balanced(PODS - 1);
+    await scale(PODS);
+    await balanced(PODS);
+    console.log(`      longest wait: ${await progress.catchUp(APP, startMs)} ms`);
+    expect(activeTasksAtStops(startMs)).to.deep.equal([0]);
+  });
 
   it('changes its policy without replacing a pod or a claim, and keeps its replicas', async () => {
     const columns = 'custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp';
@@ -161,22 +160,19 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
   it("deletes the local state of a removed pod too, with the manual's commands", async () => {
     await cluster.shell(commandsOf(PAGE, 'kubectl delete pvc'));
     expect(await cluster.shell('kubectl get pvc -o name')).to.equal('');
-    await createVolumes(cluster, ['fourth', 'fifth', 'sixth']);
-    await scale(3);
-    await balanced(3);
+    await createVolumes(cluster, ['e', 'f', 'g', 'h']);
+    await scale(PODS);
+    await balanced(PODS);
   });
 
-  it('restores no task from offset 0 after a stop while each volume has only its own share', async () => {
-    const restorations = await stopAndStart();
-    expect(restorations.filter(({ offset }) => offset === 0)).to.deep.equal([]);
-  });
+  it('stops and starts in the same way while each volume has only its own share', stopAndStart);
 
   /** @param variable An argument of `kubectl set env`. */
   async function restartAllWith(variable: string): Promise<void> {
     await scale(0);
     await cluster.shell(`kubectl set env ${SET} ${variable}`);
-    await scale(3);
-    await balanced(3);
+    await scale(PODS);
+    await balanced(PODS);
   }
 
   it('keeps a store without a changelog through the restart of a pod', async () => {
@@ -184,9 +180,9 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     const startMs = Date.now();
     await progress.catchUp(APP, startMs);
     await cluster.shell(`kubectl delete pod ${APP}-1`);
-    await balanced(3);
+    await balanced(PODS);
     console.log(`      longest wait: ${await progress.catchUp(APP, startMs)} ms`);
-    expect(activeTasksAtStops(startMs)).to.deep.equal([TASKS / 3]);
+    expect(activeTasksAtStops(startMs)).to.be.deep.oneOf([[1], [2]]);
     // The logged count is exact, so the other has lost nothing if it stays behind by the same number.
     const differences = progress
       .events('output', startMs)
@@ -202,7 +198,7 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     await waitFor('a pod that fails', hasFailed, progress.waiting(APP));
     const commands = commandsOf(PAGE, 'kubectl rollout undo');
     await cluster.shell(commands.replaceAll('deployment/payments', SET).replace('payments', APP));
-    await balanced(3);
+    await balanced(PODS);
   });
 
   it('does not scale to zero within 20 s under OrderedReady', async () => {
