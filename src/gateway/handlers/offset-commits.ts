@@ -1,5 +1,6 @@
 import type { GroupCoordinator } from '../../../actors/group-coordinator.ts';
 import type { Log } from '../../../actors/ports.ts';
+import { JOIN_EPOCH } from '../../../machines/model/ids.ts';
 import type { CommitRequest } from '../../../machines/state/commands.ts';
 import type { UpstreamTopics } from '../../cluster/upstream-topics.ts';
 import type { KeyedLocks } from '../../lib/keyed-locks.ts';
@@ -10,6 +11,7 @@ import { apis, type RequestOf, type ResponseInput, type ResponseOf } from '../..
 import { ERROR_CODES, errorCode } from '../../wire/errors.ts';
 import { ZERO_UUID } from '../../wire/reader.ts';
 import { groupErrorCode } from '../placeholder/failure.ts';
+import { isFromOtherStore } from '../placeholder/foreign-placeholders.ts';
 import { type OffsetRetention, RETENTION_COMMIT_VERSION } from '../placeholder/offset-retention.ts';
 import type { Placeholders } from '../placeholder/placeholders.ts';
 import type { PlaceholderIdentity } from '../placeholder/requests.ts';
@@ -114,6 +116,7 @@ export class OffsetCommits {
     const { coordinator, forwarder } = this.deps;
     const body: CommitBody = decodeBody(name, request);
     const { error, state } = await coordinator().streamsGroup(body.groupId);
+    if (error === 'NONE') this.noteForeignEpoch(body);
     if (error === 'NONE' && state === undefined) {
       const forwarded = forwarder.forward(request);
       releaseNext();
@@ -134,6 +137,30 @@ export class OffsetCommits {
     return reply(name, request, { ...buildResponse(body.topics, merged), throttleTimeMs });
   }
 
+  private noteForeignEpoch({ groupId, memberId, generationIdOrMemberEpoch }: CommitBody): void {
+    const { coordinator, placeholders } = this.deps;
+    const groupEpoch = coordinator().view(groupId)?.group.groupEpoch ?? JOIN_EPOCH;
+    if (generationIdOrMemberEpoch > groupEpoch)
+      placeholders.foreign.foreignCommitHeard(groupId, memberId);
+  }
+
+  /**
+   * Whether the commit may be a former member's, and must be retried until a heartbeat shows that.
+   * While the stored group has members, the commit itself cannot count, because a late commit of this
+   * store's own member can have the same epoch. A rejection would make the member give up its epoch.
+   */
+  private awaitsHeartbeat({ groupId, memberId, generationIdOrMemberEpoch }: CommitBody): boolean {
+    const { coordinator, placeholders } = this.deps;
+    if (placeholders.identity(groupId) !== undefined || placeholders.isInherited(groupId))
+      return false;
+    const group = coordinator().view(groupId)?.group;
+    return (
+      group?.state !== 'Empty' &&
+      isFromOtherStore(group, memberId, generationIdOrMemberEpoch) &&
+      !placeholders.foreign.hasHeardFormerMember(groupId)
+    );
+  }
+
   private async commit(
     name: CommitApi,
     request: IncomingRequest,
@@ -142,6 +169,7 @@ export class OffsetCommits {
   ): Promise<ErrorCodes> {
     const denial = await this.deps.authorizeGroup?.(request, name, body.groupId);
     if (denial) return forAllPartitions(body.topics, denial);
+    if (this.awaitsHeartbeat(body)) return forAllPartitions(body.topics, LOADING);
     // Fetch any uncached topics first. Otherwise validation would report them as missing.
     if (!(await this.deps.topics.ensureCached(body.topics.map((topic) => topic.name)))) {
       return forAllPartitions(body.topics, LOADING);

@@ -3,6 +3,10 @@
  * deployment has lost its store, or another deployment is running the group, and an instance has
  * the wrong address. Only in the first case do the running members send their heartbeats here.
  *
+ * A commit may arrive first, and its rejection makes the member leave and join without an epoch. A
+ * commit alone proves nothing, because its producer may be the only client with the wrong address.
+ * It therefore counts only when a heartbeat with the same member id follows.
+ *
  * Without such a heartbeat, joins wait. Suppose that the first one arrives at 0 s, and that the
  * other deployment's last commit is at 10 s:
  *
@@ -16,7 +20,9 @@
  */
 
 import type { Clock, Log } from '../../../actors/ports.ts';
-import { shardOf } from '../../../machines/model/ids.ts';
+import { hasTemporarilyLeft } from '../../../machines/membership/static-member.ts';
+import type { Group } from '../../../machines/model/group.ts';
+import { JOIN_EPOCH, shardOf } from '../../../machines/model/ids.ts';
 import { sleep } from '../../lib/clock.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
@@ -71,6 +77,10 @@ const JOIN_MS = 5_000;
 const RETRY_DELAY_MS = 1_000;
 /** A former member rejoins at its next poll, and this is the default `max.poll.interval.ms`. */
 const RETENTION_MS = 300_000;
+/** Committers are noted for groups of any type, before the cluster has authorized them. */
+const COMMITTERS_MAX = 10_000;
+/** The limit for a committer's group id and member id together. */
+const COMMITTER_CHARS_MAX = 512;
 
 const IN_USE =
   'Another Headgate deployment holds this group, so new members wait until its offsets have stood still for 35 s. ' +
@@ -92,6 +102,8 @@ export class ForeignPlaceholders {
   readonly #waits = new Map<string, Wait>();
   /** When a former member of each group was last heard. */
   readonly #heardAtMs = new Map<string, number>();
+  /** Each group's latest foreign committer, oldest first. One suffices, because each one rejoins. */
+  readonly #committers = new Map<string, { readonly memberId: string; readonly atMs: number }>();
   /** The check that a group's concurrent joins share. */
   readonly #checks = new Map<string, Promise<string | undefined>>();
 
@@ -102,6 +114,26 @@ export class ForeignPlaceholders {
   /** Notes a heartbeat with a member epoch that another store has issued. */
   formerMemberHeard(groupId: string): void {
     this.#heardAtMs.set(groupId, this.#deps.clock.monotonicMs());
+  }
+
+  hasHeardFormerMember(groupId: string): boolean {
+    return this.#heardAtMs.has(groupId);
+  }
+
+  /** Notes a commit whose epoch exceeds all that this store has issued for the group. */
+  foreignCommitHeard(groupId: string, memberId: string): void {
+    if (this.#deps.isClaimed(groupId) || groupId.length + memberId.length > COMMITTER_CHARS_MAX)
+      return;
+    this.#committers.delete(groupId);
+    this.#committers.set(groupId, { memberId, atMs: this.#deps.clock.monotonicMs() });
+    if (this.#committers.size <= COMMITTERS_MAX) return;
+    const [oldest = groupId] = this.#committers.keys();
+    this.#committers.delete(oldest);
+  }
+
+  /** Whether the member has sent such a commit, so that even its leave or join shows a former member. */
+  isForeignCommitter(groupId: string, memberId: string): boolean {
+    return this.#committers.get(groupId)?.memberId === memberId;
   }
 
   mayReplace(groupId: string): boolean {
@@ -132,12 +164,14 @@ export class ForeignPlaceholders {
   joined(groupId: string): void {
     this.#waits.delete(groupId);
     this.#heardAtMs.delete(groupId);
+    this.#committers.delete(groupId);
   }
 
   /** An owner that has lost its shard unawares takes its successor's members for former ones. */
   shardUnloaded(shard: number): void {
-    for (const groupId of this.#heardAtMs.keys())
-      if (shardOf(groupId, this.#deps.shardCount) === shard) this.#heardAtMs.delete(groupId);
+    for (const notes of [this.#heardAtMs, this.#committers])
+      for (const groupId of notes.keys())
+        if (shardOf(groupId, this.#deps.shardCount) === shard) notes.delete(groupId);
   }
 
   /** Forgets the groups that no member is trying to join. */
@@ -147,6 +181,8 @@ export class ForeignPlaceholders {
       if (checkedAtMs < oldestMs) this.#waits.delete(groupId);
     for (const [groupId, heardAtMs] of this.#heardAtMs)
       if (heardAtMs < oldestMs) this.#heardAtMs.delete(groupId);
+    for (const [groupId, { atMs }] of this.#committers)
+      if (atMs < oldestMs) this.#committers.delete(groupId);
   }
 
   #needsCheck(groupId: string): boolean {
@@ -229,6 +265,18 @@ export class ForeignPlaceholders {
       describeMembership(broker, joiner.owner(groupId)),
     );
   }
+}
+
+/** Whether the group is stored, and yet this store cannot have issued the member's epoch. */
+export function isFromOtherStore(
+  group: Group | undefined,
+  memberId: string,
+  epoch: number,
+): boolean {
+  if (group === undefined || epoch <= JOIN_EPOCH) return false;
+  const member = group.members.get(memberId);
+  if (member === undefined || hasTemporarilyLeft(member)) return epoch > group.groupEpoch;
+  return epoch > member.memberEpoch || epoch < member.previousMemberEpoch;
 }
 
 function holderOf(

@@ -11,6 +11,8 @@ import { GuardedGroup } from '../../support/machines/guarded-group.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { incoming } from '../../support/server/incoming.ts';
 
+const NO_COMMITTERS = { isForeignCommitter: () => false };
+
 describe('HeartbeatGuard', () => {
   const events: Record<string, [(guard: HeartbeatGuard) => void, boolean]> = {
     'is still running': [(guard) => guard.groupChanged('g', 'Stable'), false],
@@ -24,7 +26,7 @@ describe('HeartbeatGuard', () => {
       let fetches = 0;
       const guard = new HeartbeatGuard({
         coordinator: () => ({ view: () => ({ group, transient: {} }) }),
-        placeholders: { isFenced: () => false },
+        placeholders: { isFenced: () => false, foreign: NO_COMMITTERS },
         migrations: { isMigrating: () => false },
         topics: {
           ensureCached: async () => ++fetches,
@@ -51,7 +53,7 @@ describe('HeartbeatGuard', () => {
       const fetched: string[] = [];
       const guard = new HeartbeatGuard({
         coordinator: () => ({ view: () => fixture.coordinator.entry }),
-        placeholders: { isFenced: () => false, identity: () => ({}) },
+        placeholders: { isFenced: () => false, identity: () => ({}), foreign: NO_COMMITTERS },
         migrations: { isMigrating: () => false },
         topics: {
           ensureCached: async () => true,
@@ -101,7 +103,7 @@ describe('HeartbeatGuard', () => {
         view: () => group.coordinator.entry,
         extendSession: (_groupId: string, memberId: string) => extended.push(memberId),
       }),
-      placeholders: { isFenced: () => false, identity: () => ({}) },
+      placeholders: { isFenced: () => false, identity: () => ({}), foreign: NO_COMMITTERS },
       migrations: { isMigrating: () => false },
       topics: {
         view: () => group.coordinator.context().topics,
@@ -134,7 +136,7 @@ describe('HeartbeatGuard', () => {
         ensureJoined: async () => 'joined',
         joinDurationMs: () => 0,
         finishLeaving: async () => undefined,
-        foreign: { admit: async () => undefined },
+        foreign: { ...NO_COMMITTERS, admit: async () => undefined },
       },
       settings: { group: () => ({}) },
       migrations: {

@@ -4,11 +4,13 @@ import { FakeCluster } from '../../support/fake-kafka/fake-cluster.ts';
 import { JOIN, openGateway, type RunningGateway } from '../../support/gateway/open-gateway.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { waitFor } from '../../support/wait-for.ts';
+import { commitRequest, partitionErrors } from '../commits.ts';
 
 const IN_USE = /^COORDINATOR_LOAD_IN_PROGRESS: Another Headgate deployment holds this group/;
 const WITHHOLDING = /^COORDINATOR_LOAD_IN_PROGRESS: .* wait for one session timeout/;
 const ADMITTED = /^NONE/;
 const RUNNING = { memberEpoch: 2, topology: null };
+const LEAVING = { memberEpoch: -1, topology: null };
 const DENIED = { topology: { subtopologies: [{ subtopologyId: '0', sourceTopics: ['secret'] }] } };
 /** Each response to a waiting member is delayed by this time. */
 const DELAY_MS = 1_000;
@@ -272,6 +274,131 @@ describe('A placeholder of another store', () => {
       setState(second, 'Empty');
       await heartbeat(second, { ...RUNNING, memberEpoch });
       expect(await heartbeat(second)).to.match(response);
+    });
+  }
+
+  for (const [api, version] of [
+    ['OffsetCommit', 9],
+    ['TxnOffsetCommit', 4],
+  ] as const) {
+    describe(`if ${api} arrives before any heartbeat`, () => {
+      async function commit(memberId: string, epoch: number, gateway = second): Promise<string> {
+        const client = await gateway.client();
+        const request = commitRequest([0], { memberId, generationIdOrMemberEpoch: epoch });
+        return partitionErrors(await client.call(api, version, request))
+          .map(errorName)
+          .join();
+      }
+
+      beforeEach(() => {
+        second.groups.groupEpoch = 5;
+        second.groups.validateCommit = () => 'UNKNOWN_MEMBER_ID';
+      });
+
+      for (const store of ['an empty store', 'a store whose group is empty']) {
+        describe(`at ${store}`, () => {
+          beforeEach(() => {
+            if (store !== 'an empty store') setState(second, 'Empty');
+          });
+
+          it('is replaced at once when the rejected member joins again', async () => {
+            expect(await commit('m', 6)).to.equal('UNKNOWN_MEMBER_ID');
+            expect(await heartbeat(second)).to.match(ADMITTED);
+          });
+
+          it('is replaced at once after the rejected member has left', async () => {
+            await commit('former', 6);
+            await heartbeat(second, { ...LEAVING, memberId: 'former' });
+            expect(await heartbeat(second)).to.match(ADMITTED);
+          });
+
+          it('is replaced at once if the leave and a join overtake the commit', async () => {
+            await heartbeat(second, LEAVING);
+            expect(await heartbeat(second)).to.match(IN_USE);
+            await commit('m', 6);
+            expect(await heartbeat(second)).to.match(ADMITTED);
+          });
+
+          it('stays for the commits of a client that sends no heartbeats here', () =>
+            expectUndisturbed(() => {
+              offset++;
+              return commit('stray', 6);
+            }));
+
+          it('stays for commits without an epoch', async () => {
+            for (const [memberId, epoch] of [
+              ['', -1],
+              ['m', -1],
+              ['m', 0],
+            ] as const) {
+              await commit(memberId, epoch);
+              expect(await heartbeat(second)).to.match(IN_USE);
+            }
+          });
+
+          it('stays if the commit has already permitted a join', async () => {
+            await commit('m', 6);
+            expect(await heartbeat(second)).to.match(ADMITTED);
+            await first.stop();
+            setState(second, 'Empty');
+            await waitFor('the leave', () => memberIds().length === 0);
+            expect(await heartbeat(await open('third'))).to.match(ADMITTED);
+            expect(await heartbeat(second)).to.match(IN_USE);
+          });
+
+          it("stays if the commit preceded the loss of the group's shard", async () => {
+            await commit('m', 6);
+            second.gateway.groupWatcher.shardUnloaded?.(3, ['g']);
+            expect(await heartbeat(second)).to.match(IN_USE);
+          });
+        });
+      }
+
+      it('stays if the store of an empty group may have issued the epoch', async () => {
+        setState(second, 'Empty');
+        await commit('m', 5);
+        expect(await heartbeat(second)).to.match(IN_USE);
+      });
+
+      describe('at an older store whose group has members', () => {
+        beforeEach(async () => {
+          second.groups.members.set('m', { memberEpoch: 4, previousMemberEpoch: 3 });
+          setState(second, 'Stable');
+          await waitFor('the fence', () => second.gateway.placeholders().has('fenced'));
+        });
+
+        async function joinAfterFence(): Promise<string> {
+          second.groups.members.clear();
+          setState(second, 'Empty');
+          await clock.advance(60_000);
+          return heartbeat(second);
+        }
+
+        for (const [memberId, memberEpoch] of [
+          ['m', 2],
+          ['m', 5],
+          ['unknown', 6],
+        ] as const) {
+          it(`is replaced after the fence, because member ${memberId} retries with epoch ${memberEpoch} until it is heard`, async () => {
+            expect(await commit(memberId, memberEpoch)).to.equal('COORDINATOR_LOAD_IN_PROGRESS');
+            await heartbeat(second, { ...RUNNING, memberId, memberEpoch });
+            expect(await commit(memberId, memberEpoch)).to.equal('UNKNOWN_MEMBER_ID');
+            expect(await joinAfterFence()).to.match(ADMITTED);
+          });
+        }
+
+        it("stays for a late commit of this store's own member", async () => {
+          await commit('m', 2);
+          await heartbeat(second, { ...RUNNING, memberEpoch: 4 });
+          await heartbeat(second, LEAVING);
+          expect(await joinAfterFence()).to.match(IN_USE);
+        });
+      });
+
+      it('causes no retry at the gateway that holds the group', async () => {
+        first.groups.validateCommit = () => 'UNKNOWN_MEMBER_ID';
+        expect(await commit('unknown', 11, first)).to.equal('UNKNOWN_MEMBER_ID');
+      });
     });
   }
 

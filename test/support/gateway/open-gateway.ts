@@ -5,6 +5,7 @@ import { newTransientState } from '../../../machines/model/empty.ts';
 import { type ErrorName, invariant } from '../../../machines/model/errors.ts';
 import type { Group, GroupState } from '../../../machines/model/group.ts';
 import { NO_KNOWN_TOPICS } from '../../../machines/model/known-topics.ts';
+import type { Member } from '../../../machines/model/member.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import type { CommitRequest, CommitResponse } from '../../../machines/state/commands.ts';
 import { createGatewayMode } from '../../../src/app/deployment-mode.ts';
@@ -58,6 +59,8 @@ export class ScriptedGroups {
   shardError: ErrorName = 'NONE';
   heartbeatError: ErrorName = 'NONE';
   groupEpoch = 10;
+  /** The members of every group, by member id. */
+  readonly members = new Map<string, Pick<Member, 'memberEpoch' | 'previousMemberEpoch'>>();
   validateCommit: (request: CommitRequest) => ErrorName = () => 'NONE';
   validateFetch: () => ErrorName = () => 'NONE';
   validateDelete: (topic: string) => ErrorName = () => 'NONE';
@@ -86,7 +89,7 @@ export class ScriptedGroups {
           groupId,
           state,
           groupEpoch: this.groupEpoch,
-          members: new Map(),
+          members: this.members,
           otherTopologies: [],
           knownTopics: NO_KNOWN_TOPICS,
           topology: this.topologies.get(groupId),
