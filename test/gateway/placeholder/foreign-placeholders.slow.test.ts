@@ -21,7 +21,8 @@ class DelayClock extends ManualClock {
   isDelaying = false;
 
   override after(delayMs: number, callback: () => void): () => void {
-    this.isDelaying ||= delayMs === DELAY_MS;
+    // Requests to the cluster have timers of the same length, but only the delay is a sleep.
+    this.isDelaying ||= delayMs === DELAY_MS && /\bat sleep /.test(`${new Error().stack}`);
     return super.after(delayMs, callback);
   }
 
