@@ -21,10 +21,13 @@ function pod(name: string, disk: Record<number, bigint>, fields: Partial<Assignm
   return assignmentMember(name, { processId: name, taskOffsets, ...fields });
 }
 
-const group = (assignor: string, taskCount: number, members: AssignmentMember[]) =>
+const group = (assignor: string, taskCount: number, members: AssignmentMember[], stateless = 0) =>
   assignmentProblem({
     assignor,
-    subtopologies: [{ subtopologyId: '0', taskCount, stateful: true }],
+    subtopologies: [
+      { subtopologyId: '0', taskCount, stateful: true },
+      { subtopologyId: '1', taskCount: stateless, stateful: false },
+    ],
     members,
   });
 
@@ -53,6 +56,12 @@ for (const assignor of ['highly_available', 'sticky']) {
       expect(activesOf(group(assignor, 2, members))).to.deep.equal(['0_0', '0_1']);
     });
 
+    it('restores a task rather than displace a running stateless one', () => {
+      const running = pod('c', { 0: 9n }, { active: tasks({ 1: [0] }) });
+      const members = [pod('a', { 0: 9n, 1: 9n }), pod('b', {}), running];
+      expect(activesOf(group(assignor, 2, members, 1))).to.deep.equal(['0_0', '0_1', '1_0']);
+    });
+
     it('gives no task to a stale member that has its only copy', () => {
       const stale = pod('c', { 2: 9n }, { topologyEpoch: 0 });
       const members = [pod('a', { 0: 9n, 1: 9n, 3: 9n }), pod('b', { 0: 9n }), stale];
@@ -75,7 +84,36 @@ for (const assignor of ['highly_available', 'sticky']) {
   });
 }
 
+describe('sticky after a revision', () => {
+  it('gives a stateless task to the member that has lost a stateful one', () => {
+    const members = [
+      pod('a1', { 1: 9n, 2: 9n, 4: 9n, 5: 9n }, { processId: 'a' }),
+      pod('a2', { 3: 9n }, { processId: 'a' }),
+      pod('b1', { 0: 9n, 2: 9n, 3: 9n }, { processId: 'b' }),
+      pod('b2', {}, { processId: 'b' }),
+    ];
+    expect(activesOf(group('sticky', 6, members, 2))).to.deep.equal([
+      '0_1 0_5',
+      '0_4 1_0',
+      '0_0 0_3',
+      '0_2 1_1',
+    ]);
+  });
+});
+
 describe('highly_available at a start', () => {
+  it('evens out a subtopology although that saves no restoration', () => {
+    const problem = assignmentProblem({
+      assignor: 'highly_available',
+      subtopologies: [
+        { subtopologyId: '0', taskCount: 1, stateful: true },
+        { subtopologyId: '1', taskCount: 2, stateful: true },
+      ],
+      members: [pod('a', {}), pod('b', { 0: 9n })],
+    });
+    expect(activesOf(problem)).to.deep.equal(['1_1', '0_0 1_0']);
+  });
+
   const withOlderCopy = (offset: bigint) =>
     group('highly_available', 3, [
       pod('a', { 0: 90_000n, 2: offset }),

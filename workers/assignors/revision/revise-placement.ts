@@ -8,7 +8,8 @@
  * The revision finds the placement with the least cost, as a flow problem. In order of priority, it
  * moves few running tasks, restores few tasks, evens out the shares, and uses few older copies. No
  * process ends further from a share than it was. Moving fewer tasks is no reason for a revision by
- * itself: the result must be better in the other three respects.
+ * itself: the result must be better in the other three respects. If the solver runs out of steps, the
+ * first placement stays.
  *
  * workers/buffer/layout.ts defines the workspace arrays and the terms used here.
  */
@@ -33,6 +34,7 @@ export function assignWithRevision(assignActives: (mayRevise: boolean) => RunCon
   const { workspace } = revised;
   if (!revised.isRevised || workspace.stats.heldTasks === 0) return revised;
   const moves = countMoves(workspace);
+  // All runs write to the same workspace, so the revised assignment must be computed again if it wins.
   const unrevised = assignActives(false);
   return countMoves(workspace) < moves ? unrevised : assignActives(true);
 }
@@ -73,7 +75,7 @@ export function revisePlacement(
   run.isRevised = true;
 }
 
-/** Lists the stateful tasks that have a process in `worklist`, as a whole and by subtopology. */
+/** Lists the stateful tasks that have a process, as a whole and by subtopology. Overwrites `worklist`. */
 function listPlacedTasks(workspace: Workspace): {
   readonly tasks: Int32Array;
   readonly subtopologies: readonly Int32Array[];

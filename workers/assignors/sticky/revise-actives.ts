@@ -48,5 +48,6 @@ export function reviseActives(run: RunContext): void {
     processTaskCount[to] = at(processTaskCount, to) + 1;
   });
   fanOutActives(run, 'stateful', { sticky: true, balanceSubtopologies: false });
+  // Some members now have fewer tasks, which the queues of least loaded members cannot follow.
   run.members.reset();
 }
