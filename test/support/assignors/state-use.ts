@@ -15,6 +15,7 @@ function stateOf(group: ReferenceGroup, task: Task, processId: string | undefine
   const candidates = group.candidates.get(task) ?? [];
   const own = candidates.find((member) => member.processId === processId);
   if (own === undefined) return 'none';
+  if (has(own.warmup, task)) return 'best';
   const [best = 0n, offset = 0n] = [candidates[0] ?? own, own].map(({ taskOffsets }) => {
     const reported = offsetOf(taskOffsets, task) ?? -1n;
     return reported === NOT_STARTED ? 0n : reported;

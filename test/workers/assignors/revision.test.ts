@@ -84,6 +84,21 @@ for (const assignor of ['highly_available', 'sticky']) {
   });
 }
 
+describe('highly_available in a running group', () => {
+  it('does not abandon a warm-up because it is still behind a standby', () => {
+    const members = [
+      pod('a', { 0: 9n, 2: 90_000n }, { warmup: tasks({ 0: [0] }), standby: tasks({ 0: [2] }) }),
+      pod(
+        'b',
+        { 0: 90_000n, 2: 90_000n },
+        { active: tasks({ 0: [1] }), standby: tasks({ 0: [0, 2] }) },
+      ),
+      pod('c', { 1: 90_000n }, { standby: tasks({ 0: [1] }) }),
+    ];
+    expect(activesOf(group('highly_available', 3, members))).to.deep.equal(['0_0', '0_1', '0_2']);
+  });
+});
+
 describe('sticky after a revision', () => {
   it('gives a stateless task to the member that has lost a stateful one', () => {
     const members = [

@@ -3,7 +3,7 @@
  * arrays and the terms used here.
  */
 
-import { at, type WorkspaceInput } from '../../buffer/layout.ts';
+import { at, CANDIDATE, type WorkspaceInput } from '../../buffer/layout.ts';
 
 // Each cost outweighs any plausible number of the previous one.
 /** The process has a copy, but the best candidate's is ahead of it by more than the acceptable lag. */
@@ -21,8 +21,12 @@ export function holderOf({ prevActive, processOf }: WorkspaceInput, task: number
   return member === -1 ? -1 : at(processOf, member);
 }
 
-/** Returns the cost of the copy of candidate `c`, without that of a move. */
+/**
+ * Returns the cost of the copy of candidate `c`, without that of a move. A warm-up costs nothing, however
+ * far behind it is. Otherwise each run could abandon it for another copy that is just as old.
+ */
 export function copyCost(workspace: WorkspaceInput, task: number, c: number): number {
+  if (workspace.candidateRole[c] === CANDIDATE.warmup) return 0;
   const behind = offsetOf(workspace, at(workspace.candidateStart, task)) - offsetOf(workspace, c);
   return behind > workspace.stats.acceptableRecoveryLag ? OLDER_COPY : 0;
 }
