@@ -18,6 +18,9 @@ export type OffsetsDigest = {
   readonly digest: bigint;
 };
 
+/** The digest of a topic whose committed offsets are all 0. */
+export const UNREAD_DIGEST = 0n;
+
 export type KnownTopics = {
   readonly topics: readonly KnownTopic[];
   /** The offsets with which the group became empty. Null while it has members, or if they are unknown. */

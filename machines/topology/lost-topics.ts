@@ -14,12 +14,13 @@ import { truncateList } from '../lib/truncate-list.ts';
 import { ApiError } from '../model/errors.ts';
 import type { Group } from '../model/group.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
-import type { KnownTopic } from '../model/known-topics.ts';
+import { type KnownTopic, NO_KNOWN_TOPICS } from '../model/known-topics.ts';
 import type { Behaviour } from '../model/profile.ts';
 import type { Topology, TopologyProblem } from '../model/topology.ts';
 import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { writeGroupMetadata } from '../state/group-metadata.ts';
 import { namesOf } from './conflicts.ts';
 import {
   conditionOf,
@@ -51,6 +52,9 @@ export function reviewTopics(builder: DecisionBuilder, request: HeartbeatRequest
   if (topology === undefined) return;
   const isDue = transient.refreshDue || transient.configured?.topologyEpoch !== topology.epoch;
   if (isDue && guardsState(context)) compareIds(builder, topology);
+  // The ids would otherwise become outdated, and stop the group once the profile guards it again.
+  if (isDue && !context.behaviour.guardsState && group.knownTopics !== NO_KNOWN_TOPICS)
+    writeGroupMetadata(builder, { knownTopics: NO_KNOWN_TOPICS });
   if (builder.transient.formerReaders !== undefined) checkFormerReader(builder, topology, request);
 }
 

@@ -9,18 +9,12 @@
 
 import { emptyGroupEntry } from '../model/empty.ts';
 import type { Group, GroupEntry } from '../model/group.ts';
-import type { OffsetsDigest } from '../model/known-topics.ts';
+import { type OffsetsDigest, UNREAD_DIGEST } from '../model/known-topics.ts';
 import { type TopicsView, UNKNOWN_TOPIC_ID } from '../model/topics.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { namesOf } from './conflicts.ts';
-import {
-  conditionOf,
-  guardsState,
-  lastReadyTopology,
-  updateKnownTopics,
-  withoutId,
-} from './known-topics.ts';
+import { conditionOf, lastReadyTopology, updateKnownTopics, withoutId } from './known-topics.ts';
 
 /** What the gateway has read from the cluster after a group became empty at `groupEpoch`. */
 export type Stop = {
@@ -70,7 +64,7 @@ export function decideReset(
 ): GroupDecision<undefined> {
   const builder = new DecisionBuilder(entry ?? emptyGroupEntry(groupId), context);
   const group = entry?.group;
-  if (guardsState(context) && group?.members.size === 0 && dependsOnReset(group)) {
+  if (group?.members.size === 0 && dependsOnReset(group)) {
     forgetIds(builder, 'A client has reset the empty group');
     updateKnownTopics(builder, [], { isReset: true });
   }
@@ -109,7 +103,9 @@ export function findReset(
   if (!inputs.some(({ isLost }) => isLost)) {
     if (inputs.length > 0 && inputs.every((input) => conditionOf(input, topics) === 'gone'))
       return 'Every input was deleted';
-    if (offsets?.length === 0) return 'No offset is committed';
+    // The whole input will be read again, even if the offsets were the same at the stop.
+    if (offsets?.every(({ digest }) => digest === UNREAD_DIGEST))
+      return 'No offset above 0 is committed';
   }
   if (offsets === undefined) return undefined;
   if (offsetsAtStop !== null) {

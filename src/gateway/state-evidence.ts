@@ -13,6 +13,7 @@ import {
   type JoinEvidence,
   KNOWN_TOPICS_MAX,
   type OffsetsDigest,
+  UNREAD_DIGEST,
 } from '../../machines/model/known-topics.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
 import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
@@ -203,7 +204,9 @@ export class StateEvidence implements GroupWatcher {
       .map(([name, partitions]) => ({
         name,
         topicId: view.topic(name)?.topicId ?? UNKNOWN_TOPIC_ID,
-        digest: xxh3(Buffer.from([...partitions].sort(([a], [b]) => a - b).join(';'))),
+        digest: partitions.values().every((offset) => offset === 0n)
+          ? UNREAD_DIGEST
+          : xxh3(Buffer.from([...partitions].sort(([a], [b]) => a - b).join(';'))),
       }));
   }
 

@@ -65,9 +65,9 @@ describe('a healthy group', () => {
     });
   }
 
-  /** What Kafka's reset tool does on the brokers. */
-  function resetOnBrokers(): void {
-    group.commitOnBrokers(0n);
+  /** What Kafka's reset tool does on the brokers. The offset 0 would show a reset all by itself. */
+  function resetOnBrokers(logStart = 2n): void {
+    group.commitOnBrokers(logStart);
     group.deleteTopics(CHANGELOG, REPARTITION);
   }
 
@@ -152,7 +152,7 @@ describe('a healthy group', () => {
       group.reportTopics((topic, nodeId) =>
         nodeId === 1 && topic.name === CHANGELOG ? deleted : topic,
       );
-      if (place === 'on the brokers') group.commitOnBrokers(0n);
+      if (place === 'on the brokers') group.commitOnBrokers(2n);
       else await group.instance.coordinator.knownTopics.recordReset(group.groupId);
       group.deleteTopics(CHANGELOG);
       const member = group.member();
@@ -294,11 +294,62 @@ describe('a healthy group', () => {
       });
     }
 
+    it('starts after a second reset to offset 0, with no commit in between', async () => {
+      await open();
+      await group.runAndClose();
+      await placeholderLeaves();
+      resetOnBrokers(0n);
+      await (await group.start()).leave();
+      await placeholderLeaves();
+      resetOnBrokers(0n);
+      await group.start();
+      expectPresentIds();
+    });
+
+    it('starts after a loss, a kill and a forced reset to offset 0', async () => {
+      await open(SHORT_SESSIONS);
+      const member = await group.start();
+      group.commitOnBrokers(7n);
+      group.deleteTopics(CHANGELOG);
+      await waitFor('the stop', async () => stopIn(await answered(() => member.heartbeat())));
+      await group.kill();
+      evictPlaceholder();
+      resetOnBrokers(0n);
+      await waitFor('an empty group', () => group.stored?.state === 'Empty');
+      await group.start();
+      expectPresentIds();
+    });
+
     it('starts with a pattern as its only input', async () => {
       await open();
       await group.runAndClose(MATCHING);
       resetOnBrokers();
       await group.start(MATCHING);
+    });
+  });
+
+  describe('that is reset under the profile kafka', () => {
+    const KAFKA_PROFILE = { 'protocol.profile': 'kafka' };
+
+    beforeEach(async () => {
+      await open();
+      await group.runAndClose();
+    });
+
+    it('runs on when the default profile returns', async () => {
+      await group.replaceHeadgate(resetOnBrokers, KAFKA_PROFILE);
+      const member = await group.start();
+      await group.replaceHeadgate();
+      await runs(member);
+      expectPresentIds();
+    });
+
+    it('starts under the default profile, although the reset changed no offset', async () => {
+      await group.replaceHeadgate(undefined, KAFKA_PROFILE);
+      await group.instance.coordinator.knownTopics.recordReset(group.groupId);
+      await group.replaceHeadgate(() => group.deleteTopics(CHANGELOG));
+      await group.start();
+      expectPresentIds();
     });
   });
 

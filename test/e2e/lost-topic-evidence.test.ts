@@ -3,6 +3,7 @@
 import { expect } from 'chai';
 import { expectAccepted, type MemberTopology } from '../../src/client/member.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import {
@@ -54,6 +55,16 @@ describe('the evidence of a lost topic', () => {
       expect(group.cluster.topics.has(CHANGELOG)).to.equal(false);
       group.commitOnBrokers(6n);
       await group.start();
+    });
+
+    it('remains while one partition has an offset above 0', async () => {
+      const member = await group.start();
+      group.commitOnBrokers(0n);
+      group.cluster.group(group.groupId).offsets.set(offsetKey(INPUT, 1), 1n);
+      await member.leave();
+      await group.stopIsStored();
+      group.deleteTopics(CHANGELOG);
+      expect(await group.refusal()).to.include(LOST);
     });
 
     it('ends with a commit through Headgate that changes no offset', async () => {

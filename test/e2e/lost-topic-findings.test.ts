@@ -4,6 +4,7 @@ import { ScriptedMember } from '../../src/client/member.ts';
 import { toWire } from '../../src/description/wire-format.ts';
 import type { LagResponse } from '../../src/lag/types.ts';
 import { errorName } from '../../src/wire/errors.ts';
+import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
 import { FakeDeployment, type TestInstance } from '../support/gateway/fake-deployment.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -146,11 +147,17 @@ describe('the diagnosis of state that is lost or at risk', function () {
   });
 
   it('gives no advice about partitions until the loss of a topic that now has too few is accepted', async () => {
-    const member = await runCount('replaced');
+    // A group that has read nothing would start again without a refusal.
+    const { cluster } = deployment;
+    cluster.setTopic('read', 2);
+    cluster.kafka.partition('read', 0).commit(Buffer.from('k'), Buffer.from('v'));
+    const pipeline = ['read', 'replaced-counts-changelog'] as const;
+    const member = await run('replaced', pipeline);
+    cluster.group('replaced').offsets.set(offsetKey('read', 0), 2n);
     await loseChangelog('replaced', member);
     await member.leave();
-    deployment.cluster.setTopic('replaced-counts-changelog', 1);
-    await refusalOf(await memberOf('replaced', [['in', 'replaced-counts-changelog']]));
+    cluster.setTopic('replaced-counts-changelog', 1);
+    await refusalOf(await memberOf('replaced', [pipeline]));
     expect(await problems('replaced')).to.deep.equal(['lostTopic', 'joinRefused']);
     await accept('replaced');
     await waitFor('the remaining problem', async () =>

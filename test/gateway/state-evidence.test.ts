@@ -47,7 +47,7 @@ describe('StateEvidence', () => {
     const group = new GuardedGroup();
     group.run(topologyOf('T'), 'A');
     group.stop();
-    group.offsets.set('in', 0n);
+    group.offsets.set('in', 2n);
     group.stop();
     group.delete('app-store-changelog');
     expect(group.start('B', topologyOf('T'))).to.equal(null);

@@ -113,7 +113,7 @@ describe('A new topology in an empty group', () => {
 
   it('is refused after a reset that kept the old changelog, unless its own exist too', () => {
     const group = stoppedAfter(app(reads('a', S1)));
-    group.offsets.set('a', 0n);
+    group.offsets.set('a', 2n);
     expect(topicsIn(group.start('B', app(reads('a', S2))))).to.deep.equal([S1]);
     group.create(S2);
     expect(group.start('B', app(reads('a', S2)))).to.equal(null);

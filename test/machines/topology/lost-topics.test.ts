@@ -107,7 +107,7 @@ describe('A lost topic', () => {
       group.coordinator.failOver();
       group.advance(46_000, 'silent');
       expect(group.start('B', APP)).to.equal(REFUSED);
-      group.offsets.set('a', 0n);
+      group.offsets.set('a', 2n);
       expect(group.start('B', APP)).to.equal(null);
     });
   });
@@ -197,7 +197,7 @@ describe('A lost topic', () => {
 
     const intentions: Record<string, (group: GuardedGroup) => void> = {
       'a reset through Headgate that changes no offset': (group) => group.resetThroughHeadgate(),
-      'a rewind on the brokers': (group) => group.offsets.set('a', 0n),
+      'a rewind on the brokers': (group) => group.offsets.set('a', 2n),
       'the deletion of offsets on the brokers': (group) => group.offsets.delete('b'),
       'the creation of every input again': (group) => ['a', 'b'].map((name) => group.create(name)),
       'the acceptance of the loss': (group) => group.acceptLoss([CHANGELOG]),
