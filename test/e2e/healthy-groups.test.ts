@@ -1,9 +1,16 @@
 /** Situations that resemble a lost topic, and in which no group may stop. */
 
+import { once } from 'node:events';
+import type { AddressInfo, Server } from 'node:net';
 import { expect } from 'chai';
 import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
+import { expectAccepted, type ScriptedMember } from '../../src/client/member.ts';
+import { JAVA_CLIENT } from '../../src/server/heartbeat-connections.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
+import { withDirectTag } from '../support/gateway/direct-frames.ts';
+import { heartbeatProxy } from '../support/gateway/heartbeat-proxy.ts';
 import {
   answered,
   CHANGELOG,
@@ -26,6 +33,7 @@ import { waitFor } from '../support/wait-for.ts';
 const FORMER_ID = 'formerformerformerforA';
 const MISSING = { errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] };
 const STALE_REPORTS = { 'no topic': MISSING, 'a former id': { topicId: FORMER_ID } };
+const GROUP_RESOURCE = 32;
 const MATCHING = counting({ sourceTopics: [], sourceTopicRegex: [`${INPUT}|eu-.*`] });
 
 describe('a healthy group', () => {
@@ -326,6 +334,117 @@ describe('a healthy group', () => {
       resetOnBrokers();
       await group.start(MATCHING);
     });
+  });
+
+  describe('in direct mode, whose placeholder a restarted Headgate has inherited', () => {
+    const proxies: Server[] = [];
+    afterEach(() => {
+      for (const proxy of proxies.splice(0)) proxy.close();
+    });
+
+    const memberIds = () => group.cluster.group(group.groupId).members.map((each) => each.memberId);
+
+    async function connectDirect(): Promise<void> {
+      const proxy = heartbeatProxy(group.instance.address.port, (frame) =>
+        withDirectTag(frame, { holdsIdentity: true }),
+      );
+      proxies.push(proxy);
+      await once(proxy, 'listening');
+      const address = { host: '127.0.0.1', port: (proxy.address() as AddressInfo).port };
+      group.connection.close();
+      group.connection = await ClientConnection.open(address, {
+        clientId: 'app',
+        softwareName: JAVA_CLIENT,
+      });
+    }
+
+    async function runThroughRestart(meanwhile?: () => void): Promise<ScriptedMember> {
+      await open({ ...SHORT_SESSIONS, 'group.streams.session.timeout.ms': '45000' });
+      await connectDirect();
+      const member = await group.start();
+      group.commitOnBrokers(7n);
+      const descriptions = () =>
+        group.cluster.brokers
+          .flatMap((broker) => broker.requests('DescribeGroups'))
+          .filter(({ groups }) => groups.includes(group.groupId)).length;
+      let before = { memberIds: memberIds(), descriptions: 0 };
+      await group.replaceHeadgate(() => {
+        meanwhile?.();
+        before = { memberIds: memberIds(), descriptions: descriptions() };
+      });
+      await waitFor('a look at the placeholder', () => descriptions() > before.descriptions);
+      await connectDirect();
+      await runs(member);
+      expect(memberIds(), 'the inherited placeholder').to.deep.equal(before.memberIds);
+      return member;
+    }
+
+    async function setSessionTimeout(timeoutMs: number): Promise<void> {
+      const configs = [
+        { name: 'streams.session.timeout.ms', value: `${timeoutMs}`, configOperation: 0 },
+      ];
+      const resources = [{ resourceType: GROUP_RESOURCE, resourceName: group.groupId, configs }];
+      const { responses } = await group.connection.request('IncrementalAlterConfigs', {
+        resources,
+      });
+      expect(responses[0]?.errorCode).to.equal(ERROR_CODES.NONE);
+    }
+
+    /** The session is shortened only now, so that it cannot expire during the restart. */
+    async function sendLastHeartbeat(member: ScriptedMember): Promise<void> {
+      await setSessionTimeout(2_500);
+      expectAccepted(await member.heartbeat(), 'the last heartbeat');
+    }
+
+    for (const isExpired of [false, true]) {
+      it(`starts after a kill and a forced reset, ${isExpired ? 'after' : 'before'} its member expires`, async () => {
+        await sendLastHeartbeat(await runThroughRestart());
+        evictPlaceholder();
+        resetOnBrokers();
+        // An eviction counts for one session timeout, which must cover a late expiry on a busy machine.
+        await setSessionTimeout(8_000);
+        await group.kill();
+        if (isExpired) await waitFor('an empty group', () => group.stored?.state === 'Empty');
+        await group.start();
+        expectPresentIds();
+      });
+    }
+
+    it('starts after a forced reset just before it becomes empty, which no join has noticed', async () => {
+      const member = await runThroughRestart();
+      evictPlaceholder();
+      resetOnBrokers();
+      await member.leave();
+      // A join could otherwise come before the offsets of the stop are stored.
+      await group.polls(6);
+      await group.start();
+      expectPresentIds();
+    });
+
+    async function expectProtection(): Promise<void> {
+      await group.stopIsStored();
+      group.deleteTopics(CHANGELOG);
+      expect(await group.refusal()).to.include(CHANGELOG);
+    }
+
+    it('is not taken for reset after a kill alone', async () => {
+      await sendLastHeartbeat(await runThroughRestart());
+      await group.kill();
+      await expectProtection();
+    });
+
+    for (const isRejoined of [false, true]) {
+      it(`is not taken for reset if the placeholder expired during the outage${isRejoined ? ', and has joined again' : ''}`, async () => {
+        const member = await runThroughRestart(evictPlaceholder);
+        if (isRejoined) {
+          const other = group.member();
+          expectAccepted(await answered(() => other.join()), 'the join');
+          await other.leave();
+        }
+        await member.leave();
+        await expectProtection();
+      });
+    }
   });
 
   describe('that is reset under the profile kafka', () => {

@@ -275,6 +275,33 @@ describe('a placeholder as a member of a consumer group', () => {
     expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
   });
 
+  it('is not evicted by the repeated conversion of an inherited placeholder of release 0.9.2', async () => {
+    setLegacyPlaceholder('store');
+    placeholders.inherit('g');
+    onResponse = (name) => {
+      if (name === 'LeaveGroup') throw TIMEOUT;
+      return undefined;
+    };
+    expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
+    await joined();
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
+  });
+
+  it('notices the eviction of an inherited placeholder that it could not describe at first', async () => {
+    await joined();
+    start();
+    onResponse = () => {
+      onResponse = () => undefined;
+      throw TIMEOUT;
+    };
+    placeholders.inherit('g');
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
+    group.expireSessions();
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+    await joined();
+    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+  });
+
   it("does not convert another store's placeholder in a group with members", async () => {
     setLegacyPlaceholder('other');
     expect(await placeholders.ensureJoined('g')).to.equal('fenced');
