@@ -1,6 +1,7 @@
 /** The offsets of a stopped group with a changelog are committed again, with a retention of a year. */
 
 import { expect } from 'chai';
+import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
 import type { OverviewResponse } from '../../src/admin/api/types.ts';
 import type { ApiName, RequestOf } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
@@ -194,7 +195,85 @@ describe('the offsets of a stopped group', () => {
     expect(upstream().offsets.get(FIRST)).to.equal(0n);
   });
 
-  it('cannot be changed in that time by a zombie with the former identity', async () => {
+  describe('whose topic is created again', () => {
+    const OTHER = 'former';
+    const offsets = () => [INPUT, OTHER].map((name) => upstream().offsets.get(offsetKey(name, 0)));
+
+    /** Stops a group that has offsets of two topics, and runs `meanwhile` before they are committed. */
+    async function stopWith(meanwhile: () => void): Promise<void> {
+      const member = await group.start();
+      group.createTopicsAgain(OTHER);
+      for (const name of [INPUT, OTHER]) group.commitOnBrokers(7n, name);
+      const held = holdCommit();
+      await member.leave();
+      const release = await held;
+      meanwhile();
+      await release();
+      await placeholderLeaves();
+    }
+
+    beforeEach(() => open());
+
+    for (const [title, name, expected] of [
+      ['an input', INPUT, [-1n, 7n]],
+      ['a topic that the topology does not name', OTHER, [7n, -1n]],
+    ] as const) {
+      it(`are taken back if that happens to ${title} between their fetch and their commit`, async () => {
+        await stopWith(() => group.createTopicsAgain(name));
+        expect(offsets()).to.deep.equal(expected);
+        expect(await finding()).to.equal(undefined);
+        await group.start();
+      });
+    }
+
+    it('do not reach the new topic if that happens just after a fetch', async () => {
+      const member = await group.start();
+      group.commitOnBrokers(7n);
+      const { memberId } = upstream().members[0] ?? {};
+      onBrokers('OffsetFetch', (body) => {
+        const response = group.cluster.kafka.coordinator.handlers.OffsetFetch(body);
+        // The placeholder has another member id once it is leaving.
+        if (body.requireStable && upstream().members[0]?.memberId !== memberId) {
+          group.cluster.restoreHandlers();
+          group.createTopicsAgain(INPUT);
+        }
+        return response;
+      });
+      await member.leave();
+      await placeholderLeaves();
+      expect(upstream().offsets.get(FIRST) ?? -1n).to.equal(-1n);
+    });
+  });
+
+  const REPORTS = {
+    'no topic ids': { topicId: UNKNOWN_TOPIC_ID },
+    'no topic': { errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION, topicId: UNKNOWN_TOPIC_ID },
+  };
+  for (const [title, report] of Object.entries(REPORTS)) {
+    it(`stay if the brokers report ${title} after their commit`, async () => {
+      await open();
+      const held = holdCommit();
+      const stopping = runAndStop();
+      const release = await held;
+      group.reportTopics((topic) => ({ ...topic, ...report }));
+      await release();
+      await stopping;
+      expect([commits(), upstream().offsets.get(FIRST)]).to.deep.equal([[[4, YEAR_MS]], 7n]);
+    });
+  }
+
+  it('stay if the brokers report topic ids only after their commit', async () => {
+    await open();
+    group.reportTopics((topic) => ({ ...topic, topicId: UNKNOWN_TOPIC_ID }));
+    const held = holdCommit();
+    const stopping = runAndStop();
+    const release = await held;
+    await release();
+    await stopping;
+    expect([commits(), upstream().offsets.get(FIRST)]).to.deep.equal([[[4, YEAR_MS]], 7n]);
+  });
+
+  it('cannot be changed between their fetch and their commit by a zombie with the former identity', async () => {
     await open();
     const member = await group.start();
     group.commitOnBrokers(7n);

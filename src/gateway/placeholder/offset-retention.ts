@@ -11,6 +11,11 @@
  * afterwards. An offset that is pending in a transaction is left alone, because the broker would
  * prefer the repeated offset to the transaction's.
  *
+ * The commit names its topics, so a topic that is deleted and created again after the fetch would get
+ * the old offset 100, and its first 100 records would be skipped. If a topic's id has changed, the
+ * placeholder therefore commits -1, which consumers read as no offset. OffsetDelete would not do,
+ * because the broker rejects it for a topic to which the placeholder subscribes.
+ *
  * The offsets and their metadata stay the same, so the check for lost topics sees no reset. Their
  * leader epochs are lost, because version 4 has no such field.
  */
@@ -21,6 +26,7 @@ import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { truncateList } from '../../../machines/lib/truncate-list.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import type { Behaviour } from '../../../machines/model/profile.ts';
+import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import type { Topology } from '../../../machines/model/topology.ts';
 import { namesOf } from '../../../machines/topology/conflicts.ts';
 import { lastReadyTopology } from '../../../machines/topology/known-topics.ts';
@@ -28,7 +34,7 @@ import { OPERATION_CODES } from '../../security/authorize.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
 import { UpstreamError } from '../../upstream/upstream-error.ts';
-import { apis, type ResponseOf } from '../../wire/apis.ts';
+import { apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import { rejection } from './failure.ts';
@@ -61,6 +67,8 @@ type CommittedPartition = {
   readonly committedMetadata: string | null;
 };
 
+type FetchedTopics = ResponseOf<'OffsetFetch'>['topics'];
+
 /** The last OffsetCommit version with a retention time. */
 export const RETENTION_COMMIT_VERSION = 4;
 const RETENTION_MINUTES = 365 * 24 * 60;
@@ -70,6 +78,7 @@ const POSTPONEMENT_MS = 30_000;
 /** A quarter of the brokers' default `message.max.bytes`. */
 const BATCH_BYTES = 256 * 1024;
 const RECORD_OVERHEAD_BYTES = 64;
+const NO_OFFSET = { committedOffset: -1n, committedMetadata: '' };
 const BROKER_RESOURCE = 4;
 const RETENTION_CONFIG = 'offsets.retention.minutes';
 /** The offset of a deleted topic needs no retention, and a denial is reported separately. */
@@ -223,26 +232,37 @@ async function commitStableOffsets(
   groupId: string,
   { memberId, generationId }: PlaceholderIdentity,
 ): Promise<readonly string[]> {
-  const fetched = await broker.request(
-    'OffsetFetch',
-    { groupId, topics: null, requireStable: true },
-    { cap: SINGLE_GROUP_FETCH_MAX },
-  );
-  if (fetched.errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', fetched.errorCode);
+  // The first fetch only supplies the names, because the ids must be older than the offsets.
+  const idsBefore = await readTopicIds(broker, await fetchStableOffsets(broker, groupId));
+  const fetched = await fetchStableOffsets(broker, groupId);
   const member = { groupId, memberId, generationIdOrMemberEpoch: generationId };
   const committed: ResponseOf<'OffsetCommit'>['topics'][number][] = [];
-  for (const topics of stableBatches(groupId, fetched.topics)) {
+  const commit = async (topics: RequestInput<'OffsetCommit'>['topics'] = []): Promise<void> => {
     const response = await broker.request(
       'OffsetCommit',
       { ...member, retentionTimeMs: RETENTION_MS, topics },
       { cap: RETENTION_COMMIT_VERSION },
     );
     committed.push(...response.topics);
+  };
+  for (const topics of stableBatches(groupId, fetched)) await commit(topics);
+  const idsAfter = await readTopicIds(broker, fetched);
+  const replaced = fetched.filter(
+    ({ name }) =>
+      idsBefore.has(name) && idsAfter.has(name) && idsBefore.get(name) !== idsAfter.get(name),
+  );
+  for (const topics of stableBatches(groupId, replaced)) {
+    await commit(
+      topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map((partition) => ({ ...partition, ...NO_OFFSET })),
+      })),
+    );
   }
   const denied = new Set<string>();
   for (const [api, topics] of Object.entries({
     OffsetCommit: committed,
-    OffsetFetch: fetched.topics,
+    OffsetFetch: fetched,
   })) {
     for (const { name, partitions } of topics) {
       for (const { errorCode } of partitions) {
@@ -254,8 +274,38 @@ async function commitStableOffsets(
   return [...denied];
 }
 
+async function fetchStableOffsets(
+  broker: BrokerRequester,
+  groupId: string,
+): Promise<FetchedTopics> {
+  const { errorCode, topics } = await broker.request(
+    'OffsetFetch',
+    { groupId, topics: null, requireStable: true },
+    { cap: SINGLE_GROUP_FETCH_MAX },
+  );
+  if (errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', errorCode);
+  return topics;
+}
+
+/**
+ * Returns the ids that are known, by topic name. The group's coordinator must be asked, because its
+ * own metadata decides which topic gets a commit, and another broker's may be older.
+ */
+async function readTopicIds(
+  coordinator: BrokerRequester,
+  fetched: FetchedTopics,
+): Promise<ReadonlyMap<string | null, string>> {
+  if (fetched.length === 0) return new Map();
+  const { topics } = await coordinator.request('Metadata', {
+    topics: fetched.map(({ name }) => ({ name })),
+    allowAutoTopicCreation: false,
+  });
+  const known = topics.filter(({ topicId }) => topicId !== UNKNOWN_TOPIC_ID);
+  return new Map(known.map(({ name, topicId }) => [name, topicId]));
+}
+
 /** Yields the topics of each commit. A broker rejects one whose records exceed `message.max.bytes`. */
-function* stableBatches(groupId: string, topics: ResponseOf<'OffsetFetch'>['topics']) {
+function* stableBatches(groupId: string, topics: FetchedTopics) {
   let batch = new Map<string, CommittedPartition[]>();
   let bytes = 0;
   const toTopics = () => [...batch].map(([name, partitions]) => ({ name, partitions }));
