@@ -127,10 +127,11 @@ export const EXCEPTIONS = {
 
   noTopicIds: unnoticedLoss('the cluster reports no topic ids'),
   untrackedTopic: unnoticedLoss('the topic matches a pattern'),
-  assumedReset: unnoticedLoss('the stopped group has no offsets'),
+  assumedReset: unnoticedLoss('the stopped group has no offsets above 0'),
   unknownStop: unnoticedLoss('does not know the offsets at the stop'),
   earlierLoss: unnoticedLoss("the loss precedes the group's migration"),
   forgottenReader: knownGap(12, 'before the heartbeat of a member that was reading it'),
+  unseenReset: knownGap([], 'runs without Headgate up to exactly its former offsets'),
   expiringTable: knownGap(12, 'has a topic with a retention'),
   expiredOffsets: knownGap(12, 'a stop outlasts the'),
   oldTimestamps: knownGap(12, "timestamps are older than a topic's retention"),
