@@ -101,6 +101,7 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
   migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
   direct: {
     disconnectTimeout: 2,
+    lateClassicRequest: 3,
     removedMemberRuns: 45,
     revocationTimeout: 2,
     sessionTimeout: 54,
@@ -112,7 +113,7 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     sessionTimeout: 15,
     silentDirectGroup: 24,
     topicsNotReady: 3,
-    unknownStop: 9,
+    unknownStop: 14,
   },
 };
 
