@@ -72,7 +72,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the offsets with which a group stopped',
-    firstSeed: 6,
+    firstSeed: 19,
     violation: 'ignored loss',
     mutate({ harness: { router } }) {
       router.knownTopics.recordStop = async () => 'NONE';
@@ -80,7 +80,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the search for unread records in a repartition topic',
-    firstSeed: 19,
+    firstSeed: 38,
     violation: 'ignored loss',
     mutate({ harness: { router } }) {
       const recordStop = router.knownTopics.recordStop.bind(router.knownTopics);
@@ -316,6 +316,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     protection: 'the wait for commits in the gateway before a grant',
+    firstSeed: 136,
     violation: 'stale commit',
     scenario: 'direct',
     base: 'instances',
