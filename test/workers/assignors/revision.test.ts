@@ -116,6 +116,26 @@ describe('sticky after a revision', () => {
   });
 });
 
+describe('sticky in a large group', () => {
+  /** Each pair of processes has two tasks. In a contested pair, the first placement misses a copy. */
+  function restored(pairs: number, contested: number): number {
+    const members = range(0, pairs - 1).flatMap((pair) => {
+      const [first, second] = [2 * pair, 2 * pair + 1];
+      return pair < contested
+        ? [pod(`${pair}a`, { [first]: 9n, [second]: 9n }), pod(`${pair}b`, { [first]: 9n })]
+        : [pod(`${pair}a`, { [first]: 9n }), pod(`${pair}b`, { [second]: 9n })];
+    });
+    const actives = activesOf(group('sticky', 2 * pairs, members));
+    return members.filter(
+      ({ taskOffsets }, m) => !taskOffsets.some(({ partition }) => actives[m] === `0_${partition}`),
+    ).length;
+  }
+
+  it('searches only if over 1% of the tasks would be restored', () => {
+    expect([restored(500, 1), restored(600, 12), restored(600, 13)]).to.deep.equal([0, 12, 0]);
+  });
+});
+
 describe('highly_available at a start', () => {
   it('evens out a subtopology although that saves no restoration', () => {
     const problem = assignmentProblem({

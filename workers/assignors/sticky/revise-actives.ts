@@ -3,25 +3,34 @@
  * members by then. workers/buffer/layout.ts defines the workspace arrays and the terms used here.
  */
 
-import { at, isSet, type Workspace } from '../../buffer/layout.ts';
+import { at, isSet } from '../../buffer/layout.ts';
 import { forEachTask } from '../../buffer/task-order.ts';
 import type { RunContext } from '../common/context.ts';
 import { fanOutActives } from '../common/fan-out.ts';
 import { computeShares } from '../common/shares.ts';
 import { revisePlacement } from '../revision/revise-placement.ts';
 
+/** In a larger group, a search takes several times as long as the rest of the run. */
+const SMALL_GROUP_TASKS = 1_000;
+/** The share of such a group's stateful tasks that `sticky` restores rather than search. */
+const TOLERATED_SHARE = 0.01;
+
 /**
- * Whether one of the unplaced tasks is not running, but has a copy. `sticky` searches for a revision
- * only then, because it already sheds running tasks to the processes that have their state.
+ * Whether enough of the unplaced tasks are not running, but have a copy. Only they count, because
+ * `sticky` already sheds running tasks to the processes that have their state.
  */
-export function hasUnusedCopy(workspace: Workspace, unplacedCount: number): boolean {
+export function isWorthRevising(
+  { workspace, statefulCount }: RunContext,
+  unplacedCount: number,
+): boolean {
   const { size, unplaced, prevActive, candidateStart } = workspace;
+  let unused = 0;
   for (let i = 0; size.candidates > 0 && i < unplacedCount; i++) {
     const task = at(unplaced, i);
     if (at(prevActive, task) === -1 && at(candidateStart, task) < at(candidateStart, task + 1))
-      return true;
+      unused++;
   }
-  return false;
+  return unused > (statefulCount > SMALL_GROUP_TASKS ? statefulCount * TOLERATED_SHARE : 0);
 }
 
 /**

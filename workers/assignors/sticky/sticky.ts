@@ -32,7 +32,7 @@ import { listActives, listStandbys } from '../common/member-lists.ts';
 import { assignWithRevision } from '../revision/revise-placement.ts';
 import { placeStandbys } from '../standby/standbys.ts';
 import { keepActives } from './keep-actives.ts';
-import { hasUnusedCopy, reviseActives } from './revise-actives.ts';
+import { isWorthRevising, reviseActives } from './revise-actives.ts';
 
 /**
  * Runs the assignor and fills the result arrays. workers/buffer/layout.ts defines the workspace
@@ -51,8 +51,7 @@ function assignActives(workspace: Workspace, mayRevise: boolean): RunContext {
     let unplacedCount = keepActives(run, kind);
     unplacedCount = placeOnLocalState(run, kind, unplacedCount);
     placeOnLeastLoaded(run, kind, unplacedCount);
-    if (mayRevise && kind === 'stateful' && hasUnusedCopy(workspace, unplacedCount))
-      reviseActives(run);
+    if (mayRevise && kind === 'stateful' && isWorthRevising(run, unplacedCount)) reviseActives(run);
   }
   return run;
 }
