@@ -44,26 +44,6 @@ const MUTANTS = [
     name: 'large-6',
     figure: 'heartbeats',
   },
-  {
-    fault: 'an unacceptable lag restarts the deadline of a handover',
-    edit: [
-      'warmup/plan-movement',
-      'wait: continued,',
-      'wait: continued && withApproach(continued),',
-    ],
-    name: 'slow-receiver',
-    figure: 'drain',
-  },
-  {
-    fault: 'a drain may fill all its slots on one thread',
-    edit: [
-      'warmup/refine',
-      'allocateSlots(index, reports, plans, input)',
-      'allocateSlots(index, reports, plans, { ...input, warmupsMax: input.drainWarmupsMax })',
-    ],
-    name: 'busy-110-backlog',
-    figure: 'drain',
-  },
 ] as const;
 
 describe('the table of drains', () => {

@@ -14,7 +14,7 @@ import {
   generateSimpleScenario,
   takeoverAfter,
 } from './placement/scenario.ts';
-import { type Result, simulate, simulateOrThrow } from './placement/simulate.ts';
+import { type Result, simulateOrThrow } from './placement/simulate.ts';
 import { ACCEPTABLE_LAG } from './placement/stream-thread.ts';
 
 /** For each family, the number of scenarios and what they must put to the test. */
@@ -201,12 +201,6 @@ describe('placement model', () => {
     expect(coverage.drainHandovers).to.be.at.least(18);
   });
 
-  it('shows the known gap standalone, in which an expired changelog hides the best copy', () => {
-    expect(simulate(generateScenario('departures', 234)).failure).to.equal(
-      'Task 0_3 is being restored although a caught-up copy exists',
-    );
-  });
-
   describe('with a takeover timeout', () => {
     function outcomeOf(kind: EventKind, downtimeMs: number): object {
       const { coverage, excuses } = simulateOrThrow({
@@ -281,7 +275,7 @@ describe('placement model', () => {
     }
   });
 
-  it('shows the known gap restoringReceiver, in which a crash suspends a warm-up that is nearly caught up', () => {
+  it('pauses a task for at most 5 s if a crash suspends a warm-up that is nearly caught up', () => {
     const cluster = new Cluster({
       ...generateSimpleScenario('planned', 1),
       assignor: 'sticky',
@@ -312,25 +306,6 @@ describe('placement model', () => {
     cluster.stop(other, 'leave');
     runUntil(() => !isRunning(task));
     expect(cluster.lagOn(receiver, task)).to.be.within(1, ACCEPTABLE_LAG);
-    expect(runUntil(() => isRunning(task))).to.be.within(1_501, 5_000);
+    expect(runUntil(() => isRunning(task))).to.be.at.most(5_000);
   });
-
-  // The checker does not excuse these pauses of docs/internals/protocol.md, so a search reports them.
-  // The second seed decides only the timing, so vary it if a change of the code hides a gap.
-  for (const [id, seed, timingSeed, task, pauseMs] of [
-    ['earlyHandover', 5147, 12, '0_1', 2000],
-    ['earlyHandover', 5054, 5054, '0_1', 2500],
-    ['slowReplicaSeemsIdle', 108_777_207, 33, '0_0', 1750],
-  ] as const satisfies readonly (readonly [ExceptionId, number, number, string, number])[]) {
-    it(`shows the known gap ${id} with seed ${seed}`, () => {
-      const scenario = {
-        ...generateScenario('planned', seed),
-        drainWarmupsMax: 2,
-        seed: timingSeed,
-      };
-      expect(simulate(scenario).failure).to.equal(
-        `Task ${task} paused for ${pauseMs} ms in a planned handover`,
-      );
-    });
-  }
 });

@@ -3,12 +3,10 @@ import { extended, IS_EXTENDED } from '../support/extended.ts';
 import { checkDeployments } from '../support/rollouts/play-deployments.ts';
 import { type checkUpdates, QUICK_SERIES } from '../support/rollouts/play-updates.ts';
 import { isReplay, seeds } from '../support/seeds.ts';
-import { type Reached, walkRollout } from './rollouts.ts';
+import { directRollout, type Reached, walkRollout } from './rollouts.ts';
 import { importMutated, RETURN_MUTANTS, RULE_MUTANTS, STATE_MUTANTS } from './update-mutants.ts';
 
 const WALK_SEEDS = 15;
-/** The search ends at the first failure. About one walk in 250 shows the rarest mutant. */
-const MUTANT_SEEDS = Array.from({ length: 2_000 }, (_, index) => index + 1);
 const EVENTS = [
   'an update',
   'an update that reuses a withdrawn epoch',
@@ -33,6 +31,8 @@ const VERDICTS = [
   'a return is adopted',
 ].flatMap((verdict) => [`${verdict} in a running group`, `${verdict} in an empty group`]);
 
+const firstSeeds = (length: number) => Array.from({ length }, (_, index) => index + 1);
+
 function tryEachSeed(chosen: readonly number[], check: (seed: number) => unknown): () => void {
   return () => {
     for (const seed of chosen) check(seed);
@@ -53,9 +53,29 @@ describe('generated rollouts', () => {
     expect(reached).to.include.keys(EVENTS);
   });
 
+  it('keep the invariants on the directed walks', () => {
+    for (const seed of seeds(IS_EXTENDED ? 500 : WALK_SEEDS)) directRollout(seed);
+  });
+
   it('refuse each accidental shift or swap of state, and no safe change', () => {
     const shown = seeds(IS_EXTENDED ? 2_000 : DEPLOYMENT_SEEDS).flatMap(checkDeployments);
     if (!isReplay) expect([...new Set(shown)]).to.have.members(VERDICTS);
+  });
+
+  describe('the usual walks fail without', () => {
+    for (const mutant of RETURN_MUTANTS) {
+      it(mutant.rule, async () => {
+        const mutated = await importMutated<{
+          directRollout: typeof directRollout;
+          walkRollout: typeof walkRollout;
+        }>('./rollouts.js', mutant);
+        const check = (seed: number) => {
+          mutated.directRollout(seed);
+          mutated.walkRollout(seed);
+        };
+        expect(tryEachSeed(firstSeeds(WALK_SEEDS), check)).to.throw(mutant.expectedFailure);
+      });
+    }
   });
 
   extended(() => {
@@ -66,20 +86,8 @@ describe('generated rollouts', () => {
             '../support/rollouts/play-deployments.js',
             mutant,
           );
-          const chosen = MUTANT_SEEDS.slice(0, DEPLOYMENT_SEEDS);
+          const chosen = firstSeeds(DEPLOYMENT_SEEDS);
           expect(tryEachSeed(chosen, mutated.checkDeployments)).to.throw(mutant.expectedFailure);
-        });
-      }
-    });
-
-    describe('the walks fail without', () => {
-      for (const mutant of RETURN_MUTANTS) {
-        it(mutant.rule, async () => {
-          const mutated = await importMutated<{ walkRollout: typeof walkRollout }>(
-            './rollouts.js',
-            mutant,
-          );
-          expect(tryEachSeed(MUTANT_SEEDS, mutated.walkRollout)).to.throw(mutant.expectedFailure);
         });
       }
     });

@@ -1,4 +1,4 @@
-/** Random walks in which members bring the generated versions of an application. */
+/** Random and directed walks in which members bring the generated versions of an application. */
 
 import { hasPatterns } from '../../machines/topology/resolve-topology.ts';
 import { INPUTS, type Version } from '../support/rollouts/application.ts';
@@ -11,6 +11,10 @@ import {
 import { VersionGenerator } from '../support/rollouts/version-generator.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { highlyAvailable, sticky } from './assignors.ts';
+import { FairSchedule, fairMove } from './fair-schedule.ts';
+import { initialState } from './initial-state.ts';
+import { checkState, checkTransition } from './invariants.ts';
+import { applyMove, enabledMoves, type Move } from './moves.ts';
 import { setup } from './plans.ts';
 import type { Step } from './promises.ts';
 import { renderTrace } from './render-trace.ts';
@@ -84,6 +88,65 @@ export function walkRollout(seed: number, reached: Reached = {}): WalkResult {
   if (walked.failure !== undefined)
     throw new Error(renderTrace(rollout, walked.path, walked.failure));
   return walked;
+}
+
+const [B, C] = [1, 2];
+
+/**
+ * Orders of events that random walks seldom take. A and B begin with version 0. Versions 1 and 2 have
+ * epoch 1, and version 3 has epoch 2. The moves of an inner list follow each other without a heartbeat.
+ */
+const DIRECTED_WALKS: readonly (readonly (readonly Move[])[])[] = [
+  // One heartbeat returns to epoch 0 and brings another topology for the withdrawn epoch.
+  [
+    [{ kind: 'joinVersion', index: C, version: 1 }],
+    [
+      { kind: 'leave', index: C },
+      { kind: 'joinVersion', index: C, version: 2 },
+    ],
+  ],
+  // The newest of three versions leaves.
+  [
+    [{ kind: 'joinVersion', index: C, version: 1 }],
+    [
+      { kind: 'leave', index: B },
+      { kind: 'joinVersion', index: B, version: 3 },
+    ],
+    [{ kind: 'leave', index: B }],
+  ],
+];
+
+/**
+ * Takes each directed walk with the versions of a seed, and lets the group settle after each list of
+ * moves. A move is skipped if it is not enabled, such as the leave of a member whose join was refused.
+ *
+ * @throws Error with the path if a walk violates an invariant.
+ */
+export function directRollout(seed: number): void {
+  const generated = rolloutSetup(seed);
+  const rollout: Setup = { ...generated, faults: { ...generated.faults, leaves: true } };
+  const schedule = new FairSchedule(rollout);
+  for (const stages of DIRECTED_WALKS) {
+    let { state } = initialState(rollout);
+    const path: Move[] = [];
+    const take = (move: Move): void => {
+      const step = { before: state, move, transition: applyMove(rollout, state, move) };
+      path.push(move);
+      state = step.transition.state;
+      const failure = checkTransition(rollout, step, {}) ?? checkState(rollout, state);
+      if (failure !== undefined) throw new Error(renderTrace(rollout, path, failure));
+    };
+    const isEnabled = ({ kind, index }: Move) =>
+      enabledMoves(rollout, state).some((move) => move.kind === kind && move.index === index);
+    for (const moves of stages) {
+      for (const move of moves) if (isEnabled(move)) take(move);
+      const liveness = schedule.follow(state);
+      if (typeof liveness !== 'number')
+        throw new Error(renderTrace(rollout, [...path, ...liveness.path], liveness.failure));
+      for (let next = fairMove(rollout, state); next; next = fairMove(rollout, state))
+        take(next.move);
+    }
+  }
 }
 
 function countEvents(reached: Reached): (step: Step) => void {

@@ -21,16 +21,22 @@ export class Tally {
 
   /** @param replayFlags The flags of the search that replay the case, if it has failed. */
   add(subject: string, excused: Excused, replayFlags?: string): void {
-    const totals: Totals = this.#subjects.get(subject) ?? {
-      cases: 0,
-      replays: [],
-      excused: new Map(),
-    };
-    this.#subjects.set(subject, totals);
+    const totals = this.#totalsOf(subject);
     totals.cases++;
-    if (replayFlags !== undefined) totals.replays.push(`npm run search -- ${replayFlags}`);
+    if (replayFlags !== undefined) this.fail(subject, replayFlags);
     for (const [exception, count] of Object.entries(excused))
       totals.excused.set(exception, (totals.excused.get(exception) ?? 0) + count);
+  }
+
+  /** Notes a failure of several cases together, which have already been added. */
+  fail(subject: string, replayFlags: string): void {
+    this.#totalsOf(subject).replays.push(`npm run search -- ${replayFlags}`);
+  }
+
+  #totalsOf(subject: string): Totals {
+    const totals = this.#subjects.get(subject) ?? { cases: 0, replays: [], excused: new Map() };
+    this.#subjects.set(subject, totals);
+    return totals;
   }
 
   /** Counts what a search has covered, or has been unable to judge. */

@@ -163,6 +163,10 @@ export const EXCEPTIONS = {
   unreportedStandby: placementGap('a slow thread has yet to report that a standby has caught up'),
   deadOwner: placementGap("a slow thread's standby is replaced while its task's owner is down"),
   reopenedStandby: placementGap('a slow thread closes a standby that its process is to open again'),
+  longDrain: {
+    section: 'placement.md#drains-that-reach-a-limit',
+    quote: 'busy tasks take much longer',
+  },
 
   // The faults of Kafka that end a stream thread
   noMetadata: threadDeath('Topic not present in metadata'),

@@ -86,6 +86,16 @@ export class BacklogGaps {
   }
 
   /**
+   * Whether a copy that was caught up at its grant can have got this lag before the holder revoked the
+   * task. That takes up to two polls, if the holder has just revoked another task.
+   */
+  isWithinTwoPolls(task: number, lag: number): boolean {
+    const changelog = this.#cluster.scenario.changelogs[task];
+    if (changelog === undefined) throw new Error(`The scenario has no task ${task}`);
+    return lag <= STALE_LAG + (changelog.recordsPerSecond * 2 * this.#pollMs) / 1000;
+  }
+
+  /**
    * Explains a task without an owner by an earlier assignment that its next owner has recently applied.
    * If that was a revocation, the thread has the records of two polls. Three such steps are the most.
    */

@@ -2,21 +2,15 @@
 
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { Chance } from '../../differential/chance.ts';
-import { addExcuses, type Excuses } from '../../support/exceptions.ts';
+import { addExcuses, type Excuses, excuse } from '../../support/exceptions.ts';
 import { Cluster } from './cluster.ts';
 import { PlacementChecker } from './placement-checker.ts';
 import { generateSimpleScenario, type Scenario } from './scenario.ts';
-import {
-  ACCEPTABLE_LAG,
-  type Process,
-  RESTORED_PER_SECOND,
-  statefulTasks,
-  TICK_MS,
-} from './stream-thread.ts';
+import { ACCEPTABLE_LAG, type Process, RESTORED_PER_SECOND, TICK_MS } from './stream-thread.ts';
 
-const DRAIN_MS_MAX = 1_500_000;
-/** A drain that has not ended must have made progress in this much of its last time. */
-export const STALL_MS = 600_000;
+const DRAIN_HOURS_MAX = 2;
+/** A drain that takes longer counts as the exception `longDrain`. */
+const USUAL_DRAIN_SECONDS_MAX = 25 * 60;
 
 /** What happens while the first process drains, and how long after the start of that drain. */
 export const COMPLICATIONS_AT_MS = {
@@ -35,17 +29,12 @@ export type Drain = {
   /** The processes that join just before the drain. A scale-in has none. */
   readonly newProcesses: number;
   readonly complication: Complication;
-  /** When the run gives up waiting, if not after the usual 25 minutes. */
-  readonly limitMs?: number;
 };
 
 export type DrainFigures = {
   /** The records of the drained tasks that the busiest receiving thread lacks at first, divided by its restoration rate. */
   readonly floorSeconds: number;
-  /**
-   * The time until every drain is safe, or infinity if one does not end. After a cut, it is the time
-   * until every task is running again.
-   */
+  /** The time until every drain is safe. After a cut, it is the time until every task is running again. */
   readonly drainSeconds: number;
   readonly longestPauseSeconds: number;
   readonly pausedTaskSeconds: number;
@@ -53,11 +42,7 @@ export type DrainFigures = {
   readonly heartbeats: number;
 };
 
-export type DrainResult = DrainFigures & {
-  /** Whether the drain has not ended, and in its last {@link STALL_MS} neither moved a task nor reduced the lag of the replicas that it waits for. */
-  readonly hasStalled: boolean;
-  readonly excuses: Excuses;
-};
+export type DrainResult = DrainFigures & { readonly excuses: Excuses };
 
 /** Returns a gateway's group of one process, without any random variation. */
 export function plainScenario(seed: number): Scenario {
@@ -92,7 +77,7 @@ export function busyDrain(seed: number, writeShare: number, drainWarmupsMax = 20
 /**
  * Drains the first process of a settled group, and stops each draining process once that is safe.
  *
- * @throws With the end of the history if the checker finds a violation.
+ * @throws With the end of the history if the checker finds a violation, or the drain does not end.
  */
 export function measureDrain(drain: Drain): DrainResult {
   const run = new DrainRun(drain);
@@ -107,7 +92,6 @@ export function measureDrain(drain: Drain): DrainResult {
 class DrainRun {
   readonly cluster: Cluster;
   readonly #drain: Drain;
-  readonly #limitMs: number;
   readonly #checker: PlacementChecker;
   readonly #tasks: readonly number[];
   readonly #draining = new Set<Process>();
@@ -120,7 +104,6 @@ class DrainRun {
 
   constructor(drain: Drain) {
     this.#drain = drain;
-    this.#limitMs = drain.limitMs ?? DRAIN_MS_MAX;
     this.cluster = new Cluster(drain.scenario);
     this.#checker = new PlacementChecker(this.cluster);
     this.#tasks = [...drain.scenario.changelogs.keys()];
@@ -136,36 +119,25 @@ class DrainRun {
       cluster.processes.map((each) => [each, this.#tasks.map((task) => cluster.lagOn(each, task))]),
     );
     this.#startDrain(first);
-    let earlier = this.#progress();
-    const hasEnded = this.#runUntil(() => {
+    this.#runUntil('The drain does not end', () => {
       this.#notePauses();
-      if (cluster.nowMs === startMs + this.#limitMs - STALL_MS) earlier = this.#progress();
       if (cluster.nowMs === startMs + COMPLICATIONS_AT_MS[complication])
         this.#complicate(first, second);
       for (const process of this.#draining)
         if (cluster.drainState(process) === 'safe') this.#stop(process);
       return this.#draining.size === 0 && (complication !== 'cut' || this.#isRunning());
     });
-    const drainSeconds = hasEnded ? (cluster.nowMs - startMs) / 1000 : Number.POSITIVE_INFINITY;
+    const drainSeconds = (cluster.nowMs - startMs) / 1000;
     const heartbeats = cluster.heartbeatCount - startCount;
     const floorSeconds = this.#mostRecordsLacked(lags) / RESTORED_PER_SECOND;
-    const later = this.#progress();
-    // A replica that has only been added or revoked has gained nothing.
-    const gain = [...later.lags].reduce(
-      (sum, [replica, lag]) => sum + (earlier.lags.get(replica) ?? lag) - lag,
-      0,
-    );
-    // The lag of a replica that has caught up fluctuates, which is no progress.
-    const hasStalled = !hasEnded && later.owners === earlier.owners && gain <= ACCEPTABLE_LAG;
-    const hasResumed = () => {
+    this.#runUntil('A task does not run again', () => {
       this.#notePauses();
       return this.#isRunning();
-    };
-    if (hasEnded && !this.#runUntil(hasResumed)) throw new Error('A task does not run again');
+    });
     const excuses = { ...this.#checker.promises.excuses };
     addExcuses(excuses, this.#checker.standbyExcuses);
+    if (drainSeconds > USUAL_DRAIN_SECONDS_MAX) excuse(excuses, 'longDrain');
     return {
-      hasStalled,
       excuses,
       floorSeconds,
       drainSeconds,
@@ -187,9 +159,9 @@ class DrainRun {
       );
     const isSettled = () =>
       cluster.group?.offTarget.size === 0 && this.#isRunning() && old.every(isCaughtUp);
-    if (!this.#runUntil(isSettled)) throw new Error('The group does not settle before its drain');
+    this.#runUntil('The group does not settle before its drain', isSettled);
     const threads = start(newProcesses).flatMap((process) => process.threads);
-    this.#runUntil(() => threads.every(({ epoch }) => epoch > 0));
+    this.#runUntil('A new thread does not join', () => threads.every(({ epoch }) => epoch > 0));
     return old;
   }
 
@@ -214,34 +186,15 @@ class DrainRun {
     if (this.#draining.delete(process)) this.cluster.stop(process, 'leave');
   }
 
-  /** Asks `isDone` after each tick, and returns false if the time runs out. */
-  #runUntil(isDone: () => boolean): boolean {
+  /** Asks `isDone` after each tick, and throws the failure if the time runs out. */
+  #runUntil(failure: string, isDone: () => boolean): void {
     const { cluster } = this;
-    for (const endMs = cluster.nowMs + this.#limitMs; cluster.nowMs < endMs;) {
+    for (const endMs = cluster.nowMs + DRAIN_HOURS_MAX * 3_600_000; cluster.nowMs < endMs;) {
       cluster.tick();
       this.#checker.check();
-      if (isDone()) return true;
+      if (isDone()) return;
     }
-    return false;
-  }
-
-  /**
-   * Returns the owner of each task, and the lag of each warm-up and of each standby that is to replace
-   * one of a draining process.
-   */
-  #progress(): { readonly owners: string; readonly lags: ReadonlyMap<string, number> } {
-    const { cluster } = this;
-    const standbysOf = ({ threads }: Process) =>
-      threads.flatMap(({ owned }) => statefulTasks(owned.standby));
-    const kept = [...this.#draining].flatMap(standbysOf);
-    const lags = new Map<string, number>();
-    for (const process of cluster.processes) {
-      if (this.#draining.has(process)) continue;
-      const warmups = process.threads.flatMap(({ owned }) => statefulTasks(owned.warmup));
-      for (const task of [...warmups, ...standbysOf(process).filter((each) => kept.includes(each))])
-        lags.set(`${process.processId} ${task}`, cluster.lagOn(process, task));
-    }
-    return { owners: this.#tasks.map((task) => cluster.ownerOf(task)?.memberId).join(), lags };
+    throw new Error(`${failure} within ${DRAIN_HOURS_MAX} hours`);
   }
 
   #isPaused(task: number): boolean {

@@ -35,7 +35,6 @@ const FIGURES = {
   heartbeats: 'heartbeats',
 } as const satisfies Record<string, keyof DrainFigures>;
 const COLUMNS = [...INPUTS, ...Object.keys(FIGURES)];
-const NEVER = 'never';
 
 /** With unequal sizes, the stores of successive tasks have these multiples of the row's records. */
 const UNEQUAL_FACTORS = [8, 1, 0.5, 2, 1, 0.5, 1];
@@ -57,10 +56,10 @@ export function readTable(): readonly Row[] {
   return lines.map((line) => {
     const cells = line.trim().split(/\s+/);
     const inputs = INPUTS.map((column, index) => [column, cells[index]]);
-    const figures = Object.values(FIGURES).map((figure, index) => {
-      const cell = cells[INPUTS.length + index];
-      return [figure, cell === NEVER ? Number.POSITIVE_INFINITY : Number(cell)];
-    });
+    const figures = Object.values(FIGURES).map((figure, index) => [
+      figure,
+      Number(cells[INPUTS.length + index]),
+    ]);
     return { inputs: Object.fromEntries(inputs), figures: Object.fromEntries(figures) };
   });
 }
@@ -68,11 +67,9 @@ export function readTable(): readonly Row[] {
 export function writeTable(rows: readonly Row[]): void {
   const cellsOf = ({ inputs, figures }: Row): string[] => [
     ...INPUTS.map((column) => inputs[column]),
-    ...Object.values(FIGURES).map((figure) => {
-      const value = figures[figure];
-      if (value === Number.POSITIVE_INFINITY) return NEVER;
-      return value.toFixed(figure === 'heartbeats' ? 0 : 2);
-    }),
+    ...Object.values(FIGURES).map((figure) =>
+      figures[figure].toFixed(figure === 'heartbeats' ? 0 : 2),
+    ),
   ];
   const table = [COLUMNS, ...rows.map(cellsOf)];
   // The figures have a fixed width, so that one row's change does not reformat the others.

@@ -215,7 +215,7 @@ export class PromiseChecker {
       const exception = hasTimedOut
         ? this.#explainTimeout(move, owner)
         : lag > (isTakenForIdle ? ACCEPTABLE_LAG : STALE_LAG)
-          ? this.#explainLag(move, owner)
+          ? this.#explainLag(move, owner, lag)
           : null;
       const place = `${owner.memberId}, lag ${lag}`;
       if (exception === undefined && hasTimedOut)
@@ -276,6 +276,7 @@ export class PromiseChecker {
   #explainLag(
     { partition, from, to, epochAtMs, lacksCurrentEnd, wasCaughtUpAtGrant }: Move,
     owner: StreamThread,
+    lag: number,
   ): ExceptionId | undefined {
     const hasFailed = (to?.faultyAtMs ?? 0) > epochAtMs - MISSED_HEARTBEAT_MS;
     // The move ended with the failure, and what follows is a takeover.
@@ -283,7 +284,9 @@ export class PromiseChecker {
     const hasStayedOpen = (owner.tasks.get(partition)?.opensAtMs ?? Infinity) <= epochAtMs;
     const isShared = owner.tasks.size > 1;
     if (wasCaughtUpAtGrant && owner === to && hasStayedOpen && isShared)
-      return 'grantedTaskFellBehind';
+      return this.backlogGaps.isWithinTwoPolls(partition, lag)
+        ? 'grantedTaskFellBehind'
+        : undefined;
     const drainsToo = to !== undefined && this.#cluster.drainState(to.process) !== 'notDraining';
     if (wasCaughtUpAtGrant && owner !== to && drainsToo) return 'receiverBeganToDrain';
     const isMisled = lacksCurrentEnd && owner === to && from.process !== owner.process;

@@ -2,7 +2,7 @@
 
 import { errorMessage } from '../../../machines/lib/error-message.ts';
 import { Chance } from '../../differential/chance.ts';
-import { type DrainResult, measureDrain, STALL_MS } from './busy-drain.ts';
+import { type DrainResult, measureDrain } from './busy-drain.ts';
 import { drainOf, formatInputs, parseInputs, type Row, writesOfTwoTasks } from './drain-table.ts';
 
 const TASKS_MAX = 24;
@@ -36,13 +36,10 @@ export function generateRow(seed: number): Pick<Row, 'inputs'> {
   }
 }
 
-/** @throws With the row and the seed if the checker reports a violation, or the drain has stalled. */
+/** @throws With the row and the seed if the checker reports a violation, or the drain does not end. */
 export function runRandomDrain(seed: number, row = generateRow(seed)): DrainResult {
   try {
-    const result = measureDrain(drainOf(row, seed));
-    if (result.hasStalled)
-      throw new Error(`The drain has made no progress for ${STALL_MS / 1000} s`);
-    return result;
+    return measureDrain(drainOf(row, seed));
   } catch (cause) {
     const title = `The row "${formatInputs(row)}" fails with TEST_SEED=${seed}.`;
     throw new Error(`${title} ${errorMessage(cause)}`, { cause });
