@@ -11,20 +11,22 @@ type Budgets = readonly [usual: number, extended: number, rate: number];
 
 /**
  * The budgets of the usual and the extended seeds are their counts plus a quarter. The rate applies to
- * any 1,000 seeds, so it must also allow for chance. RATEDOC
+ * any 1,000 seeds, so it must allow for chance: it is twice the average of 3,000 seeds, plus 10.
  */
 const BUDGETS: { readonly [Id in ExceptionId]?: Budgets } = {
-  busyReceiver: [2, 3, 20],
-  crowdedReplica: [0, 12, 40],
-  deadOwner: [0, 3, 20],
-  grantedTaskFellBehind: [0, 5, 20],
-  longDrain: [0, 5, 20],
-  memberDown: [119, 1128, 4000],
-  overtakenStandby: [3, 9, 40],
-  reopenedStandby: [2, 2, 10],
-  standbyMadeWay: [0, 4, 20],
-  unreportedStandby: [2, 2, 10],
-  warmupTimeout: [4, 60, 200],
+  busyReceiver: [2, 3, 14],
+  crowdedReplica: [0, 12, 22],
+  deadOwner: [0, 3, 12],
+  grantedTaskFellBehind: [0, 5, 34],
+  longDrain: [0, 5, 22],
+  memberDown: [119, 1_128, 4_389],
+  outdatedReplica: [0, 0, 13],
+  overtakenStandby: [3, 9, 35],
+  receiverBeganToDrain: [0, 0, 10],
+  reopenedStandby: [2, 2, 16],
+  standbyMadeWay: [0, 4, 39],
+  unreportedStandby: [2, 2, 29],
+  warmupTimeout: [4, 60, 162],
 };
 
 /**
