@@ -88,28 +88,21 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
   },
 ];
 
-/** Each budget is the count that the test printed when it was set, plus a quarter. */
+/** Each budget is the count that the test printed when it was set, plus at most a quarter. */
 const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
-  instances: { removedMemberRuns: 50, revocationTimeout: 5, sessionTimeout: 82 },
+  instances: { removedMemberRuns: 50, revocationTimeout: 3, sessionTimeout: 73 },
   relay: { disconnectTimeout: 1, removedMemberRuns: 30, sessionTimeout: 35 },
   members: {
     disconnectTimeout: 4,
-    removedMemberRuns: 43,
-    revocationTimeout: 3,
-    sessionTimeout: 67,
-  },
-  migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
-  direct: {
-    disconnectTimeout: 2,
-    removedMemberRuns: 45,
+    removedMemberRuns: 32,
     revocationTimeout: 2,
     sessionTimeout: 54,
-    silentDirectGroup: 14,
   },
+  migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
+  direct: { removedMemberRuns: 38, sessionTimeout: 52, silentDirectGroup: 10 },
   topics: {
     removedMemberRuns: 3,
-    revocationTimeout: 3,
-    sessionTimeout: 15,
+    sessionTimeout: 12,
     silentDirectGroup: 24,
     topicsNotReady: 3,
     unknownStop: 9,

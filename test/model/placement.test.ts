@@ -32,23 +32,17 @@ const RUNS: readonly (readonly [Family, number, readonly (keyof Result['coverage
   ['zones', 12, ['takeoversAfterDisturbance']],
 ];
 
-/** Each budget is the count that the test printed when it was set, plus a quarter. */
+/** Each budget is the count that the test printed when it was set, plus at most a quarter. */
 const EXCUSE_BUDGETS: Record<Family, Excuses> = {
   planned: { overtakenStandby: 3 },
   restarts: { needlessDetour: 3, standalone: 4 },
   drains: { memberDown: 32, overtakenStandby: 2 },
   stalls: { overtakenStandby: 2, warmupTimeout: 3 },
-  faults: { memberDown: 34, standalone: 3, warmupTimeout: 3 },
+  faults: { memberDown: 33, standalone: 3, warmupTimeout: 3 },
   rules: {},
   lies: { memberDown: 23 },
-  threads: { standalone: 7, standbyMadeWay: 10, warmupTimeout: 8 },
-  outages: {
-    memberDown: 55,
-    removedMemberRuns: 8,
-    sessionTimeout: 12,
-    standalone: 3,
-    warmupTimeout: 2,
-  },
+  threads: { standalone: 7, standbyMadeWay: 10, warmupTimeout: 7 },
+  outages: { memberDown: 55, removedMemberRuns: 8, sessionTimeout: 12, standalone: 3 },
   takeovers: {
     memberDown: 10,
     overtakenStandby: 5,
@@ -63,11 +57,11 @@ const EXCUSE_BUDGETS: Record<Family, Excuses> = {
 
 /** The budgets for missing standbys, which are set in the same way. */
 const STANDBY_BUDGETS: Partial<Record<Family, Excuses>> = {
-  restarts: { memberDown: 64 },
-  drains: { memberDown: 70 },
+  restarts: { memberDown: 60 },
+  drains: { memberDown: 68 },
   stalls: { stalledStandby: 2, warmupTimeout: 2 },
-  faults: { memberDown: 87 },
-  threads: { memberDown: 25, standalone: 2, warmupTimeout: 2 },
+  faults: { memberDown: 84 },
+  threads: { memberDown: 25, standalone: 2 },
   outages: { memberDown: 89 },
   takeovers: { memberDown: 32 },
   departures: { memberDown: 15 },

@@ -26,6 +26,7 @@ import {
 } from '../../../machines/takeover/closed-connections.ts';
 import { decideSilenceCheck } from '../../../machines/takeover/silent-processes.ts';
 import { Chance } from '../../differential/chance.ts';
+import type { AssignmentMember } from '../../../machines/model/assignment.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { drainProgress } from '../../support/machines/drain-progress.ts';
 import {
@@ -132,10 +133,16 @@ export class Cluster {
     this.scenario = scenario;
     this.#random = new Chance(seed);
     this.changelogs = new Changelogs(scenario);
+    const asSeen = (member: AssignmentMember): AssignmentMember => ({
+      ...member,
+      taskOffsets: member.taskOffsets.filter(
+        ({ partition }) => partition !== scenario.overlookedTask,
+      ),
+    });
     const coordinator = new InMemoryCoordinator((problem) =>
       assignor === 'random'
         ? syntheticAssignor(this.#random.between(1, 1_000_000))(problem)
-        : assignDirectly({ ...problem, assignor }),
+        : assignDirectly({ ...problem, assignor, members: problem.members.map(asSeen) }),
     );
     coordinator.settings = {
       ...GROUP_SETTINGS,

@@ -113,6 +113,7 @@ export const MUTANTS: readonly Mutant[] = [
     // The holder is slow, so it reports its restoration only after the warm-up has begun.
     overrides: {
       pollIntervalMaxMs: 3000,
+      overlookedTask: 4,
       events: [{ kind: 'restart', choice: 1, downtimeMs: 2000, gapMs: 'untilSettled' }],
     },
     needsStores: true,
@@ -172,7 +173,10 @@ export const MUTANTS: readonly Mutant[] = [
     rule: 'the second assignor run after the plan of a rescue has been replaced',
     edit: ['warmup/intermediate', 'needsNewTarget = isTargetOutdated', 'needsNewTarget = false'],
     start: ['restarts', 633_233_620],
-    overrides: { events: [{ kind: 'restart', choice: 0, downtimeMs: 500, gapMs: 'untilSettled' }] },
+    overrides: {
+      overlookedTask: 6,
+      events: [{ kind: 'restart', choice: 0, downtimeMs: 500, gapMs: 'untilSettled' }],
+    },
     needsStores: true,
     expectedFailure: /is being taken away again/,
   },

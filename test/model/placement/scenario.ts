@@ -110,6 +110,8 @@ export type Scenario = {
   readonly seed: number;
   /** `random` is a custom assignor without any stickiness. */
   readonly assignor: (typeof ASSIGNORS)[number] | 'random';
+  /** The assignor sees no offsets of this task, like a custom one that overlooks a copy of it. */
+  readonly overlookedTask?: number;
   /** Only a gateway can measure changelogs. */
   readonly isGateway: boolean;
   readonly isStatic: boolean;
