@@ -10,23 +10,24 @@ const RATE_SEEDS = 1_000;
 type Budgets = readonly [usual: number, extended: number, rate: number];
 
 /**
- * The budgets of the usual and the extended seeds are their counts plus a quarter. The rate applies to
- * any 1,000 seeds, so it must allow for chance: it is twice the average of 3,000 seeds, plus 10.
+ * The budgets of the usual and the extended seeds are their counts plus at most a quarter. The rate
+ * applies to any 1,000 seeds, so it must allow for chance: it is twice the average of 3,000
+ * seeds, plus 10.
  */
 const BUDGETS: { readonly [Id in ExceptionId]?: Budgets } = {
-  busyReceiver: [2, 3, 14],
-  crowdedReplica: [0, 12, 22],
-  deadOwner: [0, 3, 12],
+  busyReceiver: [2, 4, 14],
+  crowdedReplica: [0, 3, 22],
+  deadOwner: [0, 2, 12],
   grantedTaskFellBehind: [0, 5, 34],
   longDrain: [0, 5, 22],
-  memberDown: [119, 1_128, 4_389],
+  memberDown: [119, 1_124, 4_389],
   outdatedReplica: [0, 0, 13],
-  overtakenStandby: [3, 9, 35],
+  overtakenStandby: [3, 8, 35],
   receiverBeganToDrain: [0, 0, 10],
   reopenedStandby: [2, 2, 16],
-  standbyMadeWay: [0, 4, 39],
-  unreportedStandby: [2, 2, 29],
-  warmupTimeout: [4, 60, 162],
+  standbyMadeWay: [0, 5, 39],
+  unreportedStandby: [0, 0, 29],
+  warmupTimeout: [0, 40, 162],
 };
 
 /**

@@ -55,7 +55,9 @@ const STALLING_MUTANTS = [
  * In 327, a crowded replica gains 10,412 records in its wait, just over the acceptable lag. The offset
  * of its thread's last poll shows less, so the wait times out.
  */
-const KNOWN_GAPS = new Map([[327, 'Promise 5: task 0_21 waited for a replica that was not stalled']]);
+const KNOWN_GAPS = new Map([
+  [327, 'Promise 5: task 0_21 waited for a replica that was not stalled'],
+]);
 
 function excusesOf(seed: number): Excuses {
   try {

@@ -5,6 +5,7 @@ import { decideDrain, decideUndrain } from '../../../machines/drain/drain.ts';
 import { decideLoadedMarks } from '../../../machines/drain/marks.ts';
 import { decideSessionExpired } from '../../../machines/heartbeat/timeouts.ts';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import type { AssignmentMember } from '../../../machines/model/assignment.ts';
 import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
 import type { DrainProgress, DrainState } from '../../../machines/model/drain.ts';
 import type { Group } from '../../../machines/model/group.ts';
@@ -26,7 +27,6 @@ import {
 } from '../../../machines/takeover/closed-connections.ts';
 import { decideSilenceCheck } from '../../../machines/takeover/silent-processes.ts';
 import { Chance } from '../../differential/chance.ts';
-import type { AssignmentMember } from '../../../machines/model/assignment.ts';
 import { assignDirectly } from '../../support/assignors/assignment.ts';
 import { drainProgress } from '../../support/machines/drain-progress.ts';
 import {
