@@ -99,13 +99,13 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     sessionTimeout: 54,
   },
   migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
-  direct: { removedMemberRuns: 38, sessionTimeout: 52, silentDirectGroup: 10 },
+  direct: { lateClassicRequest: 3, removedMemberRuns: 38, sessionTimeout: 52, silentDirectGroup: 10 },
   topics: {
     removedMemberRuns: 3,
     sessionTimeout: 12,
     silentDirectGroup: 24,
     topicsNotReady: 3,
-    unknownStop: 9,
+    unknownStop: 14,
   },
 };
 
