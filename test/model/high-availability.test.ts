@@ -99,7 +99,12 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     sessionTimeout: 54,
   },
   migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
-  direct: { lateClassicRequest: 3, removedMemberRuns: 38, sessionTimeout: 52, silentDirectGroup: 10 },
+  direct: {
+    lateClassicRequest: 3,
+    removedMemberRuns: 38,
+    sessionTimeout: 52,
+    silentDirectGroup: 10,
+  },
   topics: {
     removedMemberRuns: 3,
     sessionTimeout: 12,
