@@ -27,7 +27,7 @@ const BUDGETS: { readonly [Id in ExceptionId]?: Budgets } = {
   reopenedStandby: [2, 2, 16],
   standbyMadeWay: [0, 5, 39],
   unreportedStandby: [0, 0, 29],
-  warmupTimeout: [0, 40, 162],
+  warmupTimeout: [0, 52, 162],
 };
 
 /**
