@@ -88,29 +88,26 @@ const SCENARIOS: readonly { scenario: Scenario; seedCount: number; steps: readon
   },
 ];
 
-/** Each budget is the count that the test printed when it was set, plus a quarter. */
+/** Each budget is the count that the test printed when it was set, plus at most a quarter. */
 const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
-  instances: { removedMemberRuns: 50, revocationTimeout: 5, sessionTimeout: 82 },
+  instances: { removedMemberRuns: 50, revocationTimeout: 3, sessionTimeout: 73 },
   relay: { disconnectTimeout: 1, removedMemberRuns: 30, sessionTimeout: 35 },
   members: {
     disconnectTimeout: 4,
-    removedMemberRuns: 43,
-    revocationTimeout: 3,
-    sessionTimeout: 67,
+    removedMemberRuns: 32,
+    revocationTimeout: 2,
+    sessionTimeout: 54,
   },
   migration: { removedMemberRuns: 40, revocationTimeout: 3, sessionTimeout: 26 },
   direct: {
-    disconnectTimeout: 2,
     lateClassicRequest: 3,
-    removedMemberRuns: 45,
-    revocationTimeout: 2,
-    sessionTimeout: 54,
-    silentDirectGroup: 14,
+    removedMemberRuns: 38,
+    sessionTimeout: 52,
+    silentDirectGroup: 10,
   },
   topics: {
     removedMemberRuns: 3,
-    revocationTimeout: 3,
-    sessionTimeout: 15,
+    sessionTimeout: 12,
     silentDirectGroup: 24,
     topicsNotReady: 3,
     unknownStop: 14,

@@ -5,6 +5,7 @@ import { decideDrain, decideUndrain } from '../../../machines/drain/drain.ts';
 import { decideLoadedMarks } from '../../../machines/drain/marks.ts';
 import { decideSessionExpired } from '../../../machines/heartbeat/timeouts.ts';
 import { runToCompletion } from '../../../machines/lib/run-to-completion.ts';
+import type { AssignmentMember } from '../../../machines/model/assignment.ts';
 import { NOT_MEASURED } from '../../../machines/model/changelog-sizes.ts';
 import type { DrainProgress, DrainState } from '../../../machines/model/drain.ts';
 import type { Group } from '../../../machines/model/group.ts';
@@ -132,10 +133,16 @@ export class Cluster {
     this.scenario = scenario;
     this.#random = new Chance(seed);
     this.changelogs = new Changelogs(scenario);
+    const asSeen = (member: AssignmentMember): AssignmentMember => ({
+      ...member,
+      taskOffsets: member.taskOffsets.filter(
+        ({ partition }) => partition !== scenario.overlookedTask,
+      ),
+    });
     const coordinator = new InMemoryCoordinator((problem) =>
       assignor === 'random'
         ? syntheticAssignor(this.#random.between(1, 1_000_000))(problem)
-        : assignDirectly({ ...problem, assignor }),
+        : assignDirectly({ ...problem, assignor, members: problem.members.map(asSeen) }),
     );
     coordinator.settings = {
       ...GROUP_SETTINGS,
