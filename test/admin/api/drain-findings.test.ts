@@ -48,6 +48,18 @@ describe('the diagnosis of a drain', () => {
     ]);
   });
 
+  it("does not count the tasks of a silent process as the drained one's", async () => {
+    const group = await draining();
+    await group.run(20, { lag: 0 });
+    expect(findingsOf(group)).to.deep.equal(['[info] drained: orders-2 is safe to stop']);
+    group.members.delete(1);
+    await group.run(20, { lag: 0 });
+    expect(overviewOf(group).drains.map(({ summary }) => summary)).to.deep.equal([
+      'is draining, and is not safe to stop until other processes confirm that they run 6 active tasks',
+    ]);
+    expect(findingsOf(group).join()).to.contain('0_0 is waiting for a heartbeat from orders-1-t1');
+  });
+
   it('names the handover to a drained receiver that delays the next assignment, and counts down that wait', async () => {
     const group = await RecordedGroup.start({ numWarmupReplicas: 2 });
     await group.join(1);

@@ -1,6 +1,6 @@
 /** Puts the progress of a drain into words, for the drain routes, the diagnosis and the console. */
 
-import type { DrainState, DrainTask, ProcessProgress } from '../../../../machines/model/drain.ts';
+import type { DrainTask, ProcessProgress } from '../../../../machines/model/drain.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { holdView } from '../../holds.ts';
@@ -24,7 +24,7 @@ export function drainView(progress: ProcessProgress, names: MemberNames): Proces
     state,
     summary: progress.hasLostTopic
       ? 'cannot finish its drain, because the group has lost a topic'
-      : summaryOf(state, remaining),
+      : summaryOf(progress),
     remaining,
     waitingFor: tasks.slice(0, LISTED_MAX).map((wait) => waitView(wait, names)),
     expiresAtMs,
@@ -53,10 +53,7 @@ function byUrgency(a: DrainTask, b: DrainTask): number {
   return rank(a) - rank(b);
 }
 
-function summaryOf(
-  state: DrainState,
-  { active, standby, warmup }: ProcessDrain['remaining'],
-): string {
+function summaryOf({ state, tasks }: ProcessProgress): string {
   switch (state) {
     case 'safe':
       return 'is safe to stop';
@@ -67,13 +64,17 @@ function summaryOf(
     case 'suspended':
       return 'keeps its tasks despite its drain, because no other process can take them';
     case 'draining': {
+      // A drain also waits for tasks that the process does not have, until their owners confirm them.
+      const own = tasks.filter(({ memberId }) => memberId !== undefined);
+      const active = own.filter(({ role }) => role === 'active').length;
       const counts = [
         ...(active > 0 ? [formatCount(active, 'active task')] : []),
-        ...(standby + warmup > 0 ? [formatCount(standby + warmup, 'replica')] : []),
+        ...(own.length > active ? [formatCount(own.length - active, 'replica')] : []),
       ];
-      return counts.length === 0
+      if (counts.length > 0) return `is draining, with ${counts.join(' and ')} to go`;
+      return tasks.length === 0
         ? 'is draining, and waits for the next assignment'
-        : `is draining, with ${counts.join(' and ')} to go`;
+        : `is draining, and is not safe to stop until other processes confirm that they run ${formatCount(tasks.length, 'active task')}`;
     }
   }
 }
