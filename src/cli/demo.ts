@@ -31,6 +31,7 @@ const CLIENT_ID = 'headgate-demo';
 const GROUP = 'orders';
 const SOURCE_TOPIC = 'clicks';
 const PARTITIONS = 6;
+const PIPELINES = [{ from: SOURCE_TOPIC, processors: { 'drop-bots': [], 'place-order': [] } }];
 /** A round is one heartbeat from each member. A rebalance of this size takes four or five. */
 const ROUNDS_MAX = 50;
 const JOURNAL_POLL_MS = 50;
@@ -73,6 +74,8 @@ type Addresses = { readonly address: HostPort; readonly adminAddress: HostPort }
 type Connect = (clientId: string) => Promise<ClientConnection>;
 
 type Simulation = {
+  /** Describes the topology of the stateless group on behalf of a member. */
+  readonly describe: (memberId: string) => Promise<void>;
   readonly stateful: StatefulGroup;
   readonly sandboxes: readonly Sandbox[];
   readonly stops: ReturnType<typeof compareStops>;
@@ -124,11 +127,11 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
       }
       const signal = stopSignal(io);
       const connection = await connect(CLIENT_ID);
-      await describeTopology(connection, { groupId: GROUP, memberId: 'gamma' }, [
-        { from: SOURCE_TOPIC, processors: { 'drop-bots': [], 'place-order': [] } },
-      ]);
+      const describe = (memberId: string) =>
+        describeTopology(connection, { groupId: GROUP, memberId }, PIPELINES);
+      await describe('gamma');
       const stateful = await withAdmin(address, (admin) =>
-        StatefulGroup.start(connection, admin, { address, adminAddress }),
+        StatefulGroup.start(admin, { address, adminAddress }),
       );
       clients.push(stateful);
       for (const group of sandboxes)
@@ -136,7 +139,12 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
       const stops = compareStops(comparison, adminAddress);
       clock.replay((skippedMs) => records.replayUntil(skippedMs / TICK_MS));
       io.out(formatSuggestions({ address, adminAddress }, scenario.movedTask, program));
-      await keepAlive(scenario.members, { stateful, sandboxes, stops, records }, signal, io);
+      await keepAlive(
+        scenario.members,
+        { describe, stateful, sandboxes, stops, records },
+        signal,
+        io,
+      );
     } finally {
       for (const group of sandboxes) await group.close();
       for (const client of clients) client.close();
@@ -190,13 +198,14 @@ async function listRebalances(adminAddress: HostPort, count: number): Promise<st
 /** Runs the groups until the signal aborts. */
 async function keepAlive(
   members: readonly ScriptedMember[],
-  { stateful, sandboxes, stops, records }: Simulation,
+  { describe, stateful, sandboxes, stops, records }: Simulation,
   signal: AbortSignal,
   io: CommandIo,
 ): Promise<void> {
   while (!signal.aborted) {
     for (const member of members) {
-      await heartbeatOrRejoin(member);
+      const response = await heartbeatOrRejoin(member);
+      if (response.topologyDescriptionRequired) await describe(member.memberId);
       if (member.assigned !== member.owned) member.applyAssignment();
     }
     const steps = [await stateful.tick(), (await stops.next()).value];

@@ -12,10 +12,19 @@ describe('SimulatedInstance', () => {
   let assignment: MemberTasks | undefined;
   /** What the coordinator remembers: a heartbeat omits a list that has not changed. */
   let reported: Record<keyof OffsetReport, Record<number, bigint | undefined>>;
+  let isDescriptionRequired: boolean;
+  let describedBy: string[];
 
   function start(...startedTasks: string[]): void {
+    isDescriptionRequired = false;
+    describedBy = [];
     reported = { taskOffsets: {}, taskEndOffsets: {} };
-    const request = async (_: string, report: OffsetReport): Promise<object> => {
+    const request = async (api: string, report: OffsetReport & { memberId: string }) => {
+      if (api === 'StreamsGroupTopologyDescriptionUpdate') {
+        describedBy.push(report.memberId);
+        isDescriptionRequired = false;
+        return { errorCode: 0 };
+      }
       for (const list of ['taskOffsets', 'taskEndOffsets'] as const) {
         const entries = report[list]?.map(({ partition, offset }) => [partition, offset]);
         if (entries) reported[list] = Object.fromEntries(entries);
@@ -23,12 +32,14 @@ describe('SimulatedInstance', () => {
       const tasks = assignment ?? { activeTasks: null };
       assignment = undefined;
       const pace = { taskOffsetIntervalMs: 500, acceptableRecoveryLag: 10_000n };
-      return { errorCode: 0, memberEpoch: 1, ...pace, ...tasks };
+      const asked = { topologyDescriptionRequired: isDescriptionRequired };
+      return { errorCode: 0, memberEpoch: 1, ...pace, ...tasks, ...asked };
     };
     const subtopology = { subtopologyId: '0', stateChangelogTopics: [{ name: 'changelog' }] };
     instance = new SimulatedInstance({ request } as unknown as ClientConnection, 'a', {
       groupId: 'g',
       topology: { epoch: 0, subtopologies: [subtopology] },
+      pipelines: [{ from: 'input', processors: {} }],
       threads: 1,
       startedTasks: new Set(startedTasks),
     });
@@ -42,6 +53,17 @@ describe('SimulatedInstance', () => {
     assignment = { activeTasks: [], standbyTasks: [], warmupTasks: [], ...tasks };
     await instance.tick();
   }
+
+  it('describes its topology whenever a response asks for that', async () => {
+    start();
+    isDescriptionRequired = true;
+    await instance.join();
+    expect(describedBy).to.deep.equal(['a-t1']);
+    await tick(2);
+    isDescriptionRequired = true;
+    await tick(2);
+    expect(describedBy).to.deep.equal(['a-t1', 'a-t1']);
+  });
 
   it('runs a task at once as its first owner', async () => {
     start();

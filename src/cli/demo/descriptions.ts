@@ -1,7 +1,6 @@
 /** The processor graphs that the demo's applications describe to the coordinator (KIP-1331). */
 
 import type { ClientConnection } from '../../client/connection.ts';
-import { expectAccepted } from '../../client/member.ts';
 import type { TopologyNode } from '../../description/plugin-api.d.ts';
 import { toWire } from '../../description/wire-format.ts';
 
@@ -13,7 +12,10 @@ export type Pipeline = {
   readonly to?: string;
 };
 
-/** Describes a group's topology, as a client does after it has joined. */
+/**
+ * Describes a group's topology. The coordinator asks for that after the first join, and again when the
+ * member that sent the description has gone. It also asks again after an error, so errors are ignored.
+ */
 export async function describeTopology(
   connection: ClientConnection,
   member: { readonly groupId: string; readonly memberId: string },
@@ -23,12 +25,11 @@ export async function describeTopology(
     id: String(index),
     nodes: nodesOf(pipeline),
   }));
-  const response = await connection.request('StreamsGroupTopologyDescriptionUpdate', {
+  await connection.request('StreamsGroupTopologyDescriptionUpdate', {
     ...member,
     topologyEpoch: 0,
     topologyDescription: toWire({ subtopologies, globalStores: [] }),
   });
-  expectAccepted(response, `describe the topology of ${member.groupId}`);
 }
 
 function nodesOf({ from, processors, to }: Pipeline): TopologyNode[] {

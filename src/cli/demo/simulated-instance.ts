@@ -1,12 +1,18 @@
 import { randomUUID } from 'node:crypto';
 import type { Task, TaskProgress } from '../../client/client-api.js';
 import type { ClientConnection } from '../../client/connection.ts';
-import { expectAccepted, type MemberOptions, ScriptedMember } from '../../client/member.ts';
+import {
+  expectAccepted,
+  type HeartbeatResponse,
+  type MemberOptions,
+  ScriptedMember,
+} from '../../client/member.ts';
 import { type Claims, fromWireAssignment } from '../../client/membership/claims.ts';
 import { MemberTopology } from '../../client/membership/member-topology.ts';
 import { OffsetReporter } from '../../client/membership/offset-reporter.ts';
 import { fromTaskIds } from '../../client/tasks.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
+import { describeTopology, type Pipeline } from './descriptions.ts';
 import { heartbeatOrRejoin, repeatIfAsked } from './heartbeat-or-rejoin.ts';
 import { RESTORATION_MS } from './sandbox-api.ts';
 
@@ -22,6 +28,8 @@ const REBALANCE_TIMEOUT_MS = 60_000;
 /** What the instances of one application share. */
 export type SimulatedApplication = Required<Pick<MemberOptions, 'groupId' | 'topology'>> & {
   readonly threads: number;
+  /** The processors, if the application describes them. */
+  readonly pipelines?: readonly Pipeline[];
   /** The stateful tasks that have had an owner. The first owner of a task has nothing to restore. */
   readonly startedTasks: Set<string>;
 };
@@ -42,17 +50,19 @@ type Store = { readonly task: Task; offset: bigint; closedTicks: number };
 export class SimulatedInstance {
   readonly name: string;
   readonly processId: string = randomUUID();
+  readonly #connection: ClientConnection;
+  readonly #application: SimulatedApplication;
   readonly #threads: readonly Thread[];
   readonly #topology: MemberTopology;
-  readonly #startedTasks: Set<string>;
   /** The state on the instance's disk, by task id. */
   readonly #stores = new Map<string, Store>();
   #ticks = 0;
 
   constructor(connection: ClientConnection, name: string, application: SimulatedApplication) {
-    const { groupId, topology, threads, startedTasks } = application;
+    const { groupId, topology, threads } = application;
     this.name = name;
-    this.#startedTasks = startedTasks;
+    this.#connection = connection;
+    this.#application = application;
     this.#topology = new MemberTopology(
       0,
       (topology.subtopologies ?? []).map(({ subtopologyId = '', stateChangelogTopics = [] }) => ({
@@ -99,11 +109,11 @@ export class SimulatedInstance {
   }
 
   async join(): Promise<void> {
-    for (const { member } of this.#threads)
-      expectAccepted(
-        await repeatIfAsked(() => member.join()),
-        `join the group as ${member.memberId}`,
-      );
+    for (const { member } of this.#threads) {
+      const response = await repeatIfAsked(() => member.join());
+      expectAccepted(response, `join the group as ${member.memberId}`);
+      await this.#describeIfAsked(member, response);
+    }
   }
 
   async leave(): Promise<void> {
@@ -135,16 +145,24 @@ export class SimulatedInstance {
     const response = await heartbeatOrRejoin(member, report);
     if (response.errorCode === ERROR_CODES.NONE) reporter.configure(response);
     else reporter.reset();
+    await this.#describeIfAsked(member, response);
+  }
+
+  async #describeIfAsked({ memberId }: ScriptedMember, response: HeartbeatResponse): Promise<void> {
+    const { groupId, pipelines } = this.#application;
+    if (response.topologyDescriptionRequired && pipelines !== undefined)
+      await describeTopology(this.#connection, { groupId, memberId }, pipelines);
   }
 
   /** Creates a store for each task of a thread that has none on disk. */
   #open(member: ScriptedMember): void {
+    const { startedTasks } = this.#application;
     for (const [id, { task, role }] of this.#statefulTasks(member)) {
       const store = this.#stores.get(id) ?? { task, offset: 0n, closedTicks: 0 };
       this.#stores.set(id, store);
       store.closedTicks = 0;
-      if (role !== 'active' || this.#startedTasks.has(id)) continue;
-      this.#startedTasks.add(id);
+      if (role !== 'active' || startedTasks.has(id)) continue;
+      startedTasks.add(id);
       store.offset = CHANGELOG_RECORDS;
     }
   }

@@ -4,7 +4,7 @@ import { ClientConnection } from '../../client/connection.ts';
 import type { MemberTopology, ScriptedMember } from '../../client/member.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { requestAdmin } from '../fetch-admin.ts';
-import { describeTopology, type Pipeline } from './descriptions.ts';
+import type { Pipeline } from './descriptions.ts';
 import { type SimulatedApplication, SimulatedInstance, TICK_MS } from './simulated-instance.ts';
 import type { Application } from './simulated-records.ts';
 
@@ -79,6 +79,7 @@ export class StatefulGroup {
   readonly #application: SimulatedApplication = {
     groupId: STATEFUL_GROUP,
     topology: TOPOLOGY,
+    pipelines: PIPELINES,
     threads: 2,
     startedTasks: new Set(),
   };
@@ -96,7 +97,6 @@ export class StatefulGroup {
   }
 
   static async start(
-    connection: ClientConnection,
     admin: AdminClient,
     { address, adminAddress }: { readonly address: HostPort; readonly adminAddress: HostPort },
   ): Promise<StatefulGroup> {
@@ -107,9 +107,8 @@ export class StatefulGroup {
       new Map(Object.entries(GROUP_CONFIGS).map(([name, value]) => [name, String(value)])),
     );
     const group = new StatefulGroup(address, adminAddress);
-    const memberId = `${await group.#startInstance()}-t1`;
     await group.#startInstance();
-    await describeTopology(connection, { groupId: STATEFUL_GROUP, memberId }, PIPELINES);
+    await group.#startInstance();
     return group;
   }
 

@@ -23,7 +23,7 @@ export function TopologyView({ group: { groupId } }: ViewProps) {
               <TopologyDiagram topology={topology} />
               {!topology.isDescribed && (
                 <footer>
-                  Processors are not shown, because the group has no topology description.
+                  Processors are not shown, because the group has no current topology description.
                 </footer>
               )}
             </Card>
