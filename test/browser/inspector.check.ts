@@ -164,6 +164,40 @@ describe('state machine inspector', () => {
     }
   });
 
+  it('keeps the text of every chart readable between a phone and a desktop', async () => {
+    await server.group('orders').grow('orders-1');
+    for (const name of ['group', 'member', 'handover', 'shard', 'migration']) {
+      await open(`machines?machine=${name}`);
+      await expectCount(page.locator('.segments [aria-current=true]').getByText(name), 1);
+      for (const width of [720, 900, 1100]) {
+        await page.setViewportSize({ width, height: 800 });
+        const isReadable = `[...document.querySelectorAll('.edge > text')].every(
+          (label) => label.getAttribute('font-size') * label.getScreenCTM().a >= 11.9)`;
+        await waitFor(
+          `readable text of ${name} at ${width} px`,
+          async () => (await page.evaluate(isReadable)) || undefined,
+        );
+        await expectFitted(['.node.current']);
+        expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(width);
+      }
+    }
+    await button('Fit').click();
+    await expectFitted(['.diagram']);
+  });
+
+  it('shows the part of a chart that Tab focuses on a phone', async () => {
+    await server.group('orders').grow('orders-1');
+    await page.setViewportSize({ width: 390, height: 844 });
+    await open('machines?machine=member');
+    await expectFitted(['.node.current']);
+    await page.locator('.scroll:has(> .diagram)').focus();
+    for (const part of await page.locator('.diagram [role=button]').all()) {
+      await page.keyboard.press('Tab');
+      const isState = (await part.getAttribute('class'))?.includes('node');
+      await expectFitted([isState ? '.diagram :focus' : '.diagram :focus > text']);
+    }
+  });
+
   it('plays the events of one member, and stops at the last', async () => {
     const group = await server.group('orders').grow('orders-1');
     await group.join('orders-2');

@@ -44,11 +44,14 @@ type Props = {
   readonly legend: ComponentChildren;
   /** The Graphviz names of the parts to enlarge and scroll to. Several are fitted into the view. */
   readonly focus?: readonly string[];
+  /** The least scale before any zoom. With it, the view scrolls to `focus` without enlarging it. */
+  readonly scaleMin?: number | undefined;
   readonly selectable?: Selectable | undefined;
 };
 
 /** Draws Graphviz output in the console's theme, with zoom controls. */
-export function Diagram({ label, svg, classify, legend, focus = [], selectable }: Props) {
+export function Diagram(props: Props) {
+  const { label, svg, classify, legend, focus = [], scaleMin = 0, selectable } = props;
   const [zoom, setZoom] = useState(1);
   const root = useMemo(() => parseSvg(svg), [svg]);
   // The style sheet hides Graphviz's title, so the view is cropped to what remains.
@@ -60,10 +63,14 @@ export function Diagram({ label, svg, classify, legend, focus = [], selectable }
   const viewBox = [x - MARGIN, y - MARGIN, width + 2 * MARGIN, height + 2 * MARGIN].join(' ');
   const widthPx = (width + 2 * MARGIN) * FIT_SCALE_MAX;
   const [toolbar, availablePx] = useWidth<HTMLDivElement>();
+  const fittedPx = Math.min(availablePx, widthPx);
+  const unzoomedPx = Math.max(fittedPx, (width + 2 * MARGIN) * scaleMin);
   const [focused, setFocused] = useState<readonly string[]>([]);
   useLayoutEffect(() => {
     const area = drawing.current?.parentElement;
     if (!area || availablePx === 0 || focus.length + focused.length === 0) return;
+    setFocused([...focus]);
+    if (scaleMin > 0) return;
     const parts = boundsOf(area, focus, (part) => part.getBBox());
     const heightPx = Number.parseFloat(getComputedStyle(area).maxHeight) || Infinity;
     const fitScale = Math.min(
@@ -71,9 +78,8 @@ export function Diagram({ label, svg, classify, legend, focus = [], selectable }
       (heightPx - MARGIN) / parts.height,
     );
     const scale = focus.length > 1 ? Math.min(1, fitScale) : 1;
-    const focusZoom = (scale * widthPx) / FIT_SCALE_MAX / Math.min(availablePx, widthPx);
+    const focusZoom = (scale * widthPx) / FIT_SCALE_MAX / fittedPx;
     setZoom(focus.length === 0 ? 1 : Math.max(1, focusZoom));
-    setFocused([...focus]);
   }, [focus.join('\n'), widthPx, availablePx]);
   // This runs after the render that applies the new zoom.
   useLayoutEffect(() => {
@@ -97,7 +103,7 @@ export function Diagram({ label, svg, classify, legend, focus = [], selectable }
           >
             −
           </button>
-          <button type="button" onClick={() => setZoom(1)}>
+          <button type="button" onClick={() => setZoom(fittedPx / unzoomedPx)}>
             Fit
           </button>
           <button
@@ -117,7 +123,7 @@ export function Diagram({ label, svg, classify, legend, focus = [], selectable }
           role={selectable ? 'group' : 'img'}
           aria-label={label}
           viewBox={viewBox}
-          style={{ width: `${Math.min(availablePx, widthPx) * zoom}px` }}
+          style={{ width: `${unzoomedPx * zoom}px` }}
         >
           {copyChildren(root, classify, selectable)}
         </svg>
@@ -200,6 +206,13 @@ function buttonAttributes({ label, isSelected, toggle }: Button): object {
     'aria-label': label,
     'aria-pressed': isSelected,
     onClick: toggle,
+    // A browser does not scroll if any of the part's extent is visible, which may be an empty corner.
+    onFocus({ currentTarget: part }: { readonly currentTarget: SVGElement }) {
+      const area = part.closest('.scroll');
+      const shown = (part.matches('.edge') && part.querySelector('text')) || part;
+      if (area && part.matches(':focus-visible'))
+        scrollToCenter(area, shown.getBoundingClientRect());
+    },
     onKeyDown(event: KeyboardEvent) {
       if (event.key !== 'Enter' && event.key !== ' ') return;
       event.preventDefault();

@@ -5,6 +5,10 @@ import { Id } from '../../components/text.tsx';
 import { stateName, type Timeline } from './timeline.ts';
 
 const PHONE = matchMedia('(width < 700px)');
+/** A narrower window leaves a whole chart too little room for its text. */
+const DESKTOP = matchMedia('(width >= 1280px)');
+/** Draws the labels of arrows, which have a font size of 14, at 12 px. */
+const READABLE_SCALE = 12 / 14;
 
 type Props = {
   readonly machine: LiveMachine;
@@ -14,7 +18,8 @@ type Props = {
 
 export function MachineDiagram({ machine, timeline, selectable }: Props) {
   const { states, arrows, shown } = timeline;
-  const isPhone = useIsPhone();
+  const isPhone = useMatches(PHONE);
+  const isDesktop = useMatches(DESKTOP);
 
   function classify(name: string, element: Element): string | undefined {
     if (states.some(({ state }) => state === name)) return 'current';
@@ -35,18 +40,20 @@ export function MachineDiagram({ machine, timeline, selectable }: Props) {
   );
   return (
     <Diagram
+      key={`${isPhone} ${isDesktop}`}
       label={machine.title}
       svg={machine.svg}
       classify={classify}
       legend={legend}
-      focus={isPhone ? phoneFocus(machine, timeline, selectable) : []}
+      focus={isDesktop ? [] : partsToShow(machine, timeline, selectable)}
+      scaleMin={isPhone || isDesktop ? undefined : READABLE_SCALE}
       selectable={selectable}
     />
   );
 }
 
-/** A whole machine is unreadable on a phone, which shows the selection or else the current state. */
-function phoneFocus(
+/** A window without room for the whole machine shows the selection, or else the current state. */
+function partsToShow(
   { name: machine, svg }: LiveMachine,
   { states, arrows: [change], shown }: Timeline,
   selectable: Selectable | undefined,
@@ -58,7 +65,7 @@ function phoneFocus(
   const part =
     parts.find(({ name, element }) => selectable?.(name, element)?.isSelected) ??
     parts.find(({ name, element }) => shown && change && isArrowOf(change, name, element));
-  // Without tasks, the handover machine has no current state, so a phone shows its initial state.
+  // Without tasks, the handover machine has no current state, so its initial state is shown.
   if (part === undefined && machine === 'handover' && states.length === 0) return ['running'];
   if (part === undefined) return states.slice(0, 1).flatMap(({ state }) => state ?? []);
   const statesIn = (prefix: string) =>
@@ -71,14 +78,14 @@ function phoneFocus(
 }
 
 /** Follows the window's width, which changes when a phone is turned. */
-function useIsPhone(): boolean {
-  const [isPhone, setIsPhone] = useState(PHONE.matches);
+function useMatches(query: MediaQueryList): boolean {
+  const [matches, setMatches] = useState(query.matches);
   useLayoutEffect(() => {
-    const update = () => setIsPhone(PHONE.matches);
-    PHONE.addEventListener('change', update);
-    return () => PHONE.removeEventListener('change', update);
-  }, []);
-  return isPhone;
+    const update = () => setMatches(query.matches);
+    query.addEventListener('change', update);
+    return () => query.removeEventListener('change', update);
+  }, [query]);
+  return matches;
 }
 
 function isArrowOf(
