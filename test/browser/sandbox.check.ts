@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
 import type { Locator, Page } from 'playwright-core';
-import type { SandboxResponse } from '../../src/cli/demo/sandbox-api.ts';
+import type { ProcessStatus, SandboxResponse } from '../../src/cli/demo/sandbox-api.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import type { Timeline } from '../../src/history/timeline/types.ts';
 import { FakeIo } from '../support/fake-io.ts';
@@ -234,8 +234,8 @@ describe('the sandbox in the console', () => {
 
       await press('Freeze sandbox-1');
       await chips(row('sandbox-1'), 'paused').first().waitFor();
-      await see(row('sandbox-1'), /Removed in [3-6] s/);
-      await see(row('sandbox-1'), /Removed in [0-2] s/);
+      await see(row('sandbox-1'), /Removed within [3-6] s/);
+      await see(row('sandbox-1'), /Removed within [0-2] s/);
       await see(row('sandbox-1'), 'Not in the group');
       await see(events(), /sandbox-1-t1 .*session/);
       await press('Resume sandbox-1');
@@ -275,6 +275,115 @@ describe('the sandbox in the console', () => {
       await link(page, 'orders').click();
       await see(page.getByLabel('Diagnosis'), 'Stalled: 0_3');
       await see(page, 'Protocol state: Stable');
+    });
+  });
+
+  describe('with scripted responses', () => {
+    const server = withServer();
+    const button = (name: string) => page.getByRole('button', { name, exact: true });
+    const events = () => page.getByRole('list', { name: 'Events' }).getByRole('button');
+    const selected = () => events().and(page.locator('[aria-current=true]'));
+    let posted: string[];
+
+    /** Opens a sandbox of six processes that refuses to drain the last one. Its events are real. */
+    async function open(width: number): Promise<void> {
+      const names = [1, 2, 3, 4, 5, 6].map((number) => `sandbox-${number}`);
+      await server.group('sandbox').grow(...names.slice(0, 3));
+      const statuses = new Map<string, ProcessStatus>();
+      const after = { stop: 'stopped', kill: 'killed', freeze: 'frozen' } as const;
+      const chart = {
+        title: 'Chart',
+        states: ['a', 'b'].map((name) => ({ name, label: name })),
+        arrows: [{ from: 'a', to: 'b', cause: 'a cause' }],
+      };
+      const task = { task: '0_0', isPaused: false, isRestoring: false, text: '', steps: [] };
+      posted = [];
+      await page.route(/api\/sandbox$/, (route) => {
+        const json: SandboxResponse = {
+          processes: names.map((name) => ({
+            name,
+            processId: name,
+            status: statuses.get(name) ?? 'running',
+            member: { state: 'stable', tasks: [], removalInMs: null },
+          })),
+          tasks: [{ ...task, state: 'running' }],
+          lastAction: null,
+          charts: { handover: chart, group: chart, member: chart },
+        };
+        return route.fulfill({ json });
+      });
+      await page.route(/api\/sandbox\/\w+$/, (route) => {
+        const action = route.request().url().split('/').at(-1) as keyof typeof after | 'drain';
+        const { process } = route.request().postDataJSON() as { process: string };
+        posted.push(`${action} ${process}`);
+        if (action !== 'drain') statuses.set(process, after[action]);
+        else if (process === names.at(-1))
+          return route.fulfill({ status: 409, json: { error: 'The drain is refused' } });
+        return route.fulfill({ json: {} });
+      });
+      await page.setViewportSize({ width, height: 800 });
+      await page.goto(server.url('/#/sandbox'));
+    }
+
+    const until = (what: string, script: string) =>
+      waitFor(what, async () => (await page.evaluate(script)) || undefined);
+
+    it('acts once on a double click', async () => {
+      await open(900);
+      await button('Stop sandbox-1').dblclick();
+      await button('Freeze sandbox-2').dblclick();
+      await press('Kill sandbox-3');
+      await see(page, /^killed$/);
+      expect(posted).to.deep.equal(['stop sandbox-1', 'freeze sandbox-2', 'kill sandbox-3']);
+    });
+
+    it('keeps the focus in the row of a process, and shows a refusal in the window', async () => {
+      await open(390);
+      for (const [index, action] of ['Stop', 'Kill', 'Drain'].entries()) {
+        await button(`${action} sandbox-${index + 1}`).press('Enter');
+        const row = `.processes > li:nth-child(${index + 1})`;
+        await until(`the focus after ${action}`, `document.activeElement.matches('${row}')`);
+      }
+      await page.evaluate(`document.querySelector('.processes').scrollIntoView({ block: 'end' })`);
+      await button('Drain sandbox-6').press('Enter');
+      await until(
+        'the refusal in the window',
+        `(({ top, bottom } = {}) => top >= 0 && bottom <= innerHeight + 1)(
+          document.querySelector('[role=alert]')?.getBoundingClientRect())`,
+      );
+      await expectCount(button('Drain sandbox-6').and(page.locator(':focus')), 1);
+      await expectAccessible(page, 'sandbox-refusal-390', ['light']);
+    });
+
+    it('keeps the selected event in view, steps by key, and marks a filter', async () => {
+      await open(1280);
+      await events().last().click();
+      await page.getByRole('list', { name: 'Transitions' }).waitFor();
+      await until(
+        'the selected event in its list',
+        `(() => {
+          const [list, row] = ['.events', '.events [aria-current=true]'].map((selector) =>
+            document.querySelector(selector).getBoundingClientRect());
+          return row.top >= list.top - 1 && row.bottom <= list.bottom + 1;
+        })()`,
+      );
+      await page.keyboard.press('Escape');
+      await expectCount(selected(), 0);
+      for (const [key, number] of [
+        ['j', 1],
+        ['j', 2],
+        ['k', 1],
+      ] as const) {
+        await page.keyboard.press(key);
+        await see(selected(), new RegExp(`^${number}$`));
+      }
+
+      const count = await events().count();
+      await link(page.getByLabel('Selected moment'), 'sandbox-1').click();
+      await see(page.getByRole('status'), 'Only the events of sandbox-1');
+      await expectAccessible(page, 'sandbox-filter-1280', ['light']);
+      await press('Show all');
+      await expectCount(events(), count);
     });
   });
 

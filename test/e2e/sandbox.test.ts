@@ -61,10 +61,11 @@ describe("the demo's sandbox", function () {
     const kills = await Promise.all([post('kill', first), post('kill', first)]);
     expect(kills.sort()).to.deep.equal([200, '409 Cannot kill sandbox-1, because it is killed']);
     expect(await post('start')).to.equal(200);
-    expect(await statuses()).to.deep.equal(Array(6).fill('running'));
+    // The killed process is listed for as long as it is in the group, but does not count.
+    expect((await statuses()).slice(-6)).to.deep.equal(Array(6).fill('running'));
   });
 
-  it('follows a planned move until a frozen receiver holds it', async () => {
+  it('follows a planned move until a frozen receiver holds it, and a killed process until its removal', async () => {
     const tasks = async () => (await get<SandboxResponse>('sandbox')).tasks;
     const isStable = async () => (await get<OverviewResponse>('group')).state === 'Stable';
     // A longer session keeps the frozen members in the group.
@@ -91,6 +92,20 @@ describe("the demo's sandbox", function () {
         found.text.includes('It waits, because sandbox-4-t1 is to receive a task'),
       ),
     );
+
+    // A killed process keeps its row while it is in the group, and a stopped one does not.
+    const { processes } = await get<SandboxResponse>('sandbox');
+    const [stopped, killed] = processes.flatMap(({ name, status }) =>
+      status === 'running' ? name : [],
+    );
+    expect(await post('stop', { process: stopped })).to.equal(200);
+    expect(await post('kill', { process: killed })).to.equal(200);
+    // Its tasks have no standby, so the disconnect timeout of 3 s does not remove it.
+    const rows = (await get<SandboxResponse>('sandbox')).processes;
+    expect(rows.find(({ name }) => name === killed)?.member?.removalInMs).to.be.above(3_000);
+    expect(await post('start')).to.equal(200);
+    const listed = (await get<SandboxResponse>('sandbox')).processes.map(({ name }) => name);
+    expect(listed).to.include(killed).and.not.include(stopped);
   });
 
   it('resumes a process that was frozen before it acknowledged its assignment', async () => {

@@ -36,7 +36,10 @@ export type SandboxMember = {
     readonly role: 'active' | 'standby' | 'warmup';
     readonly isRevoking: boolean;
   }[];
-  /** The time until the coordinator removes the member, or null while its process runs. */
+  /**
+   * The time until the member's session expires, or null while its process runs. The coordinator may
+   * remove the member earlier, but decides that only when the earlier deadline has come.
+   */
   readonly removalInMs: number | null;
 };
 
@@ -72,7 +75,7 @@ export type SandboxChart = {
 
 /** `GET /api/sandbox` */
 export type SandboxResponse = {
-  /** A process that has ended is listed until the next one starts. */
+  /** A process that has ended is listed until it has left the group and another one starts. */
   readonly processes: readonly SandboxProcess[];
   readonly tasks: readonly SandboxTask[];
   readonly lastAction: ActionResponse | null;

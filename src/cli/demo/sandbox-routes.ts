@@ -1,8 +1,6 @@
 /** The admin routes that only `headgate demo --keep` adds. */
 
 import { type Chart, charts } from '../../../machines/charts/index.ts';
-import type { GroupSettings } from '../../../machines/model/settings.ts';
-import { disconnectTimeoutOf } from '../../../machines/model/timing.ts';
 import type { AdminDependencies } from '../../admin/dependencies.ts';
 import { HttpError } from '../../admin/http-error.ts';
 import { STRING } from '../../admin/json-schema.ts';
@@ -10,19 +8,17 @@ import { json, type Route } from '../../admin/route.ts';
 import { THIS_INSTANCE } from '../../admin/scope.ts';
 import { readChartModel } from '../../charts/chart-model.ts';
 import { memberStateLabel } from '../../lib/member-state-labels.ts';
+import { type Action, explainAction } from './explain-action.ts';
 import { HandoverTrails } from './handover-trails.ts';
 import type { Sandbox } from './sandbox.ts';
 import {
   type ActionResponse,
   PROCESS_ACTIONS,
-  type ProcessAction,
   SANDBOX_GROUP,
   type SandboxChart,
   type SandboxResponse,
 } from './sandbox-api.ts';
 import { sandboxMember } from './sandbox-member.ts';
-
-type Action = ProcessAction | 'start';
 
 /** No action leads to these states. */
 const OMITTED_STATES: ReadonlySet<string> = new Set(['NotReady', 'Dead', 'unknown']);
@@ -46,6 +42,12 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
     dependencies.history.subscribe((_, { groupId }) => groupId === SANDBOX_GROUP && update());
   }
 
+  const listProcesses = (dependencies: AdminDependencies) =>
+    sandbox.processes.map((process) => ({
+      ...process,
+      member: sandboxMember(process, dependencies),
+    }));
+
   const actionRoute = (action: Action): Route => ({
     path: ['api', 'sandbox', action],
     description: `${action} a simulated process`,
@@ -67,18 +69,17 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
       observe(dependencies);
       const atMs = clock.nowMs();
       let { process } = body as { process: string };
-      const before = sandbox.processes.find(({ name }) => name === process);
-      const held = (before && sandboxMember(before, dependencies))?.tasks ?? [];
-      const hasActiveTasks = held.some(({ role }) => role === 'active');
-      if (action === 'start') process = await sandbox.start();
-      else {
+      const before = { processes: listProcesses(dependencies), tasks: sandbox.tasks };
+      if (action === 'start') {
+        process = await sandbox.start();
+        for (const { name, member } of listProcesses(dependencies))
+          if (member === null) sandbox.forget(name);
+      } else {
         const processId = await sandbox.act(action, process);
         if (action === 'drain') await startDrain(processId, drains);
       }
-      const [verb, explanation] = explanations(settings.group(SANDBOX_GROUP), hasActiveTasks)[
-        action
-      ];
-      lastAction = { atMs, process, title: `You ${verb} ${process}`, explanation };
+      const texts = explainAction(action, process, before, settings.group(SANDBOX_GROUP));
+      lastAction = { atMs, process, ...texts };
       return json(lastAction);
     },
   });
@@ -95,12 +96,8 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
           ...task,
           ...trails.of(task.task, lastAction?.atMs ?? 0),
         }));
-        const processes = sandbox.processes.map((process) => ({
-          ...process,
-          member: sandboxMember(process, dependencies),
-        }));
         return json({
-          processes,
+          processes: listProcesses(dependencies),
           tasks,
           lastAction,
           charts: outlines,
@@ -135,60 +132,4 @@ function outline(name: Chart['name']): SandboxChart {
     }),
   );
   return { title: model.title, states, arrows };
-}
-
-/**
- * The timeouts come from the group's settings, which the user can change.
- *
- * @param hasActiveTasks Whether the process had an active task before the action.
- */
-function explanations(
-  settings: GroupSettings,
-  hasActiveTasks: boolean,
-): Readonly<Record<Action, readonly [verb: string, explanation: string]>> {
-  const session = `${settings.sessionTimeoutMs / 1_000} s`;
-  const hasStandbys = settings.numStandbyReplicas > 0;
-  // The simulated processes do not use exactly-once.
-  const keepsSession = hasActiveTasks && !settings.isDisconnectTimeoutSet;
-  const removal =
-    settings.disconnectTimeoutMs < 0 || !hasStandbys || keepsSession
-      ? `The coordinator removes it when its session expires after ${session}.`
-      : `The coordinator gives it ${disconnectTimeoutOf(settings) / 1_000} s to reconnect and then removes it. If it was frozen, or no standby can take over its tasks, the coordinator waits for the session timeout of ${session} instead.`;
-  const takeover =
-    settings.takeoverTimeoutMs > 0
-      ? ` If other processes can take over, a silence of ${settings.takeoverTimeoutMs / 1_000} s is enough.`
-      : '';
-  const rebalance = `The remaining members then take over its tasks. ${
-    hasStandbys
-      ? 'A task with a caught-up standby runs at once.'
-      : 'The group has no standbys, so each task pauses until its state has been restored.'
-  }`;
-  return {
-    start: [
-      'started',
-      'Its member joins the group, which starts a rebalance. It first restores a copy of the state of its new tasks (a warm-up). Only then do their owners revoke them, so the group can reconcile several times.',
-    ],
-    stop: [
-      'stopped',
-      hasActiveTasks
-        ? `It tells the coordinator that it leaves, so its member is removed at once. ${rebalance} To compare, drain a process before you stop it.`
-        : 'It tells the coordinator that it leaves, so its member is removed at once. It had no active task, so its stop pauses nothing. The timeline shows what each stop cost.',
-    ],
-    kill: [
-      'killed',
-      `Its connection closes, but its member has not left the group, as after a crash. ${removal}${takeover} ${rebalance}`,
-    ],
-    freeze: [
-      'froze',
-      `It stays connected but sends no heartbeats, as in a long garbage collection. Unless you resume it, the coordinator removes it when its session expires after ${session}.${takeover} ${rebalance}`,
-    ],
-    resume: [
-      'resumed',
-      'It sends heartbeats again. If it is still in the group, it keeps its tasks and no state changes. Otherwise it learns that it was removed, drops its tasks and joins again, which starts a rebalance.',
-    ],
-    drain: [
-      'drained',
-      'It keeps running while the coordinator moves its tasks to other members, each as soon as a copy of its state has caught up. When it holds no task, it is safe to stop.',
-    ],
-  };
 }

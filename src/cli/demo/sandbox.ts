@@ -128,9 +128,7 @@ export class Sandbox {
   /** Returns the new process's name. @throws {HttpError} 409 if there are too many. */
   start(): Promise<string> {
     return this.#inTurn(async (address) => {
-      for (const [name, { status }] of this.#processes)
-        if (status === 'stopped' || status === 'killed') this.#processes.delete(name);
-      if (this.#processes.size >= PROCESSES_MAX) {
+      if (this.processes.filter(({ status }) => !hasEnded(status)).length >= PROCESSES_MAX) {
         throw new HttpError(
           409,
           `The sandbox is limited to ${PROCESSES_MAX} processes. Stop or kill one first.`,
@@ -140,6 +138,12 @@ export class Sandbox {
       await this.#launch(name, address);
       return name;
     });
+  }
+
+  /** Stops listing a process if it has ended. */
+  forget(name: string): void {
+    const process = this.#processes.get(name);
+    if (process !== undefined && hasEnded(process.status)) this.#processes.delete(name);
   }
 
   /**
@@ -187,6 +191,10 @@ export class Sandbox {
     this.#lastTurn = result.catch(() => undefined);
     return result;
   }
+}
+
+function hasEnded(status: ProcessStatus): boolean {
+  return status === 'stopped' || status === 'killed';
 }
 
 function topologyOf(groupId: string, sourceTopic: string): MemberTopology {

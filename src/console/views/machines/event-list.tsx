@@ -30,10 +30,17 @@ export function EventList({ timeline, isNumbered, startMs }: Props) {
     const list = area.current;
     const row = list?.querySelector<HTMLElement>('[aria-current=true]');
     isAtEnd.current = selected === undefined;
-    if (!list || !row) return;
-    const lowest = row.offsetTop + row.offsetHeight - list.clientHeight;
-    list.scrollTop = Math.min(row.offsetTop, Math.max(lowest, list.scrollTop));
+    if (!list || !row) return undefined;
+    const reveal = () => {
+      const lowest = row.offsetTop + row.offsetHeight - list.clientHeight;
+      list.scrollTop = Math.min(row.offsetTop, Math.max(lowest, list.scrollTop));
+    };
+    reveal();
     if (document.activeElement?.closest('.events li')) row.focus({ preventScroll: true });
+    // The list shrinks when the details of the event arrive beside it.
+    const observer = new ResizeObserver(reveal);
+    observer.observe(list);
+    return () => observer.disconnect();
   }, [selected, index]);
   useLayoutEffect(() => {
     if (selected === undefined && isAtEnd.current)

@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { ProcessDrain } from '../../../admin/api/types.ts';
 import {
   accepts,
@@ -15,6 +15,7 @@ import { Text } from '../../components/text.tsx';
 import { compareNaturally, formatCount } from '../../lib/format.ts';
 import { ROLE_LABELS, ROLES } from '../../lib/roles.ts';
 import { setParameters } from '../../lib/route.ts';
+import { DrainBadge } from '../drains/drains.tsx';
 import { TaskChip } from './task-chip.tsx';
 
 const LABELS = { stop: 'Stop', kill: 'Kill', freeze: 'Freeze', resume: 'Resume', drain: 'Drain' };
@@ -23,6 +24,8 @@ const NOUNS = { active: 'active task', standby: 'standby', warmup: 'warm-up' };
 
 type TaskProps = { readonly tasks: readonly SandboxTask[]; readonly selected: string };
 
+type Refusal = { readonly error: string; readonly process: string | undefined };
+
 type Props = TaskProps & {
   readonly processes: readonly SandboxProcess[];
   readonly drains: readonly ProcessDrain[];
@@ -30,15 +33,34 @@ type Props = TaskProps & {
 
 /** Lists each process with its own status, the coordinator's view of it, and its buttons. */
 export function ProcessControls({ processes, drains, tasks, selected }: Props) {
-  const [error, setError] = useState<string>();
+  const [refusal, setRefusal] = useState<Refusal>();
+  const pending = useRef(new Set<string>()).current;
 
-  async function send(action: ProcessAction | 'start', process?: string): Promise<void> {
+  /** Returns whether the action was carried out. */
+  async function send(action: ProcessAction | 'start', process?: string): Promise<boolean> {
     const { signal } = new AbortController();
-    const result = await request(`../api/sandbox/${action}`, signal, JSON.stringify({ process }));
-    setError(result.error);
+    const body = JSON.stringify({ process });
+    const { error } = await request(`../api/sandbox/${action}`, signal, body);
+    setRefusal(error === undefined ? undefined : { error, process });
     setParameters({ event: undefined, member: undefined });
     // The coordinator announces only what it has noticed, which excludes a freeze.
     changes.dispatchEvent(new Event('change'));
+    return error === undefined;
+  }
+
+  async function act(action: ProcessAction, process: string, click: MouseEvent): Promise<void> {
+    const key = `${action} ${process}`;
+    // The second click of a double click would be refused, or would undo a freeze.
+    if (click.detail > 1 || pending.has(key)) return;
+    const button = click.currentTarget as HTMLElement;
+    const item = button.closest('li');
+    pending.add(key);
+    const isDone = await send(action, process);
+    pending.delete(key);
+    // These actions disable or remove their button, which would drop the focus to the page.
+    const losesButton = isDone && action !== 'freeze' && action !== 'resume';
+    if (losesButton && [button, document.body].some((one) => one === document.activeElement))
+      item?.focus({ preventScroll: true });
   }
 
   function row({ name, processId, status, member }: SandboxProcess) {
@@ -48,7 +70,7 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
     const actions: ProcessAction[] = ['stop', 'kill', toggle];
     if (!member || !drain) actions.push('drain');
     return (
-      <li key={name}>
+      <li key={name} tabIndex={-1}>
         <div class="row">
           <strong>{name}</strong>
           <span class={`key ${TONES[status]}`}>{status}</span>
@@ -66,15 +88,14 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
               type="button"
               aria-label={`${LABELS[action]} ${name}`}
               disabled={!accepts(status, action)}
-              onClick={() => send(action, name)}
+              onClick={(click) => act(action, name, click)}
             >
               {LABELS[action]}
             </button>
           ))}
-          {member && drain && (
-            <span class="badge info">{drain.state === 'safe' ? 'Safe to stop' : 'Draining'}</span>
-          )}
+          {member && drain && <DrainBadge state={drain.state} />}
         </div>
+        {refusal?.process === name && <RefusalNotice refusal={refusal} />}
       </li>
     );
   }
@@ -88,15 +109,26 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
         </button>
       }
     >
-      {error !== undefined && (
-        <p class="notice error" role="alert">
-          <Text>{error}</Text>
-        </p>
+      {refusal && !processes.some(({ name }) => name === refusal.process) && (
+        <RefusalNotice refusal={refusal} />
       )}
       <ul class="processes" aria-label="Processes">
         {processes.map(row)}
       </ul>
     </Card>
+  );
+}
+
+/** Goes below the button that was pressed, which can be at the edge of the window. */
+function RefusalNotice({ refusal }: { readonly refusal: Refusal }) {
+  const notice = useRef<HTMLParagraphElement>(null);
+  useLayoutEffect(() => {
+    notice.current?.scrollIntoView({ block: 'nearest' });
+  }, [refusal]);
+  return (
+    <p ref={notice} class="notice error" role="alert">
+      <Text>{refusal.error}</Text>
+    </p>
   );
 }
 
@@ -106,7 +138,7 @@ function MemberBadge({
   readonly member: SandboxMember;
 }) {
   if (removalInMs !== null)
-    return <span class="badge error">Removed in {Math.ceil(removalInMs / 1_000)} s</span>;
+    return <span class="badge error">Removed within {Math.ceil(removalInMs / 1_000)} s</span>;
   const counts = ROLES.flatMap((role) => {
     const count = tasks.filter((held) => held.role === role && held.isRevoking).length;
     return count === 0 ? [] : formatCount(count, NOUNS[role]);

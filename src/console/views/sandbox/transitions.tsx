@@ -7,9 +7,11 @@ import { Card } from '../../components/card.tsx';
 import { EmptyState } from '../../components/empty-state.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { ScrollArea } from '../../components/scroll-area.tsx';
+import { Id } from '../../components/text.tsx';
 import { groupHref, setParameters, useRoute } from '../../lib/route.ts';
 import { EventList } from '../machines/event-list.tsx';
 import { MomentDetails } from '../machines/moment-details.tsx';
+import { ReplayControls } from '../machines/replay-controls.tsx';
 import { journalTimeline } from '../machines/timeline.ts';
 import { TransitionList } from '../machines/transition-list.tsx';
 import { OutlineChart } from './outline-chart.tsx';
@@ -26,8 +28,9 @@ export function Transitions({ charts, lastAction, children }: Props) {
   const machines = useResource('machines', { group: SANDBOX_GROUP });
   // Keeping the last response stops the page from collapsing while another event loads.
   const last = useRef<MachineEventsResponse | undefined>(undefined);
-  last.current =
-    useResource('machine-events', { group: SANDBOX_GROUP, event, member }).data ?? last.current;
+  const resource = useResource('machine-events', { group: SANDBOX_GROUP, event, member });
+  last.current = resource.data ?? last.current;
+  const isLoading = resource.data === undefined && resource.error === undefined;
   const history = last.current;
   const events = history?.events.filter(({ atMs }) => atMs >= (lastAction?.atMs ?? 0)) ?? [];
 
@@ -56,6 +59,7 @@ export function Transitions({ charts, lastAction, children }: Props) {
         const find = (name: string) => data.machines.find((m) => m.name === name) as LiveMachine;
         const timeline = journalTimeline(find('group'), history, parameters);
         const earlier = events.length === history?.events.length ? timeline.earlier : 0;
+        const listed = { ...timeline, events, earlier, firstSequence: events[0]?.sequence ?? null };
         return (
           <>
             <div class="stack">
@@ -66,21 +70,14 @@ export function Transitions({ charts, lastAction, children }: Props) {
             <div class="inspector">
               <Card
                 title={lastAction ? 'Events since your last action' : 'Events'}
-                actions={
-                  <button
-                    type="button"
-                    disabled={!event && !member}
-                    onClick={() => setParameters({ event: undefined, member: undefined })}
-                  >
-                    Now
-                  </button>
-                }
+                actions={<ReplayControls timeline={listed} isLoading={isLoading} />}
               >
-                {events.length === 0 ? (
+                {member && <MemberFilter memberId={member} members={history?.members ?? []} />}
+                {events.length === 0 && !member ? (
                   <EmptyState title="No state has changed yet" />
                 ) : (
                   <EventList
-                    timeline={{ ...timeline, events, earlier }}
+                    timeline={listed}
                     isNumbered
                     startMs={earlier === 0 ? lastAction?.atMs : undefined}
                   />
@@ -99,5 +96,23 @@ export function Transitions({ charts, lastAction, children }: Props) {
         );
       }}
     </Loaded>
+  );
+}
+
+/** A member's name in the selected moment is a link that filters the events. */
+function MemberFilter({
+  memberId,
+  members,
+}: Pick<MachineEventsResponse, 'members'> & { readonly memberId: string }) {
+  return (
+    <p class="notice info row" role="status">
+      <span>
+        Only the events of{' '}
+        <Id>{members.find((member) => member.memberId === memberId)?.name ?? memberId}</Id>
+      </span>
+      <button type="button" class="link" onClick={() => setParameters({ member: undefined })}>
+        Show all
+      </button>
+    </p>
   );
 }
