@@ -3,7 +3,7 @@ import { PersistentMap } from '../../machines/lib/persistent-map.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Member } from '../../machines/model/member.ts';
 import { PROCESS_UUID, STREAM_THREAD } from '../../machines/model/stream-thread.ts';
-import { addCount, ProcessNames } from './process-names.ts';
+import { addCount, ProcessNames, withProcessId } from './process-names.ts';
 
 const UUID = new RegExp(PROCESS_UUID, 'g');
 /** A UUID in Kafka's base64 form or standard form. */
@@ -24,12 +24,18 @@ type Nameable = Pick<Member, 'memberId' | 'instanceId' | 'clientId'> &
 
 type MemberChange = { readonly before: Nameable | undefined; readonly after: Nameable | undefined };
 
+type BaseNames = {
+  readonly name: string;
+  /** The name with the start of the process id. Only a name from a client id has this form. */
+  readonly inProcess: { readonly processId: string; readonly name: string } | undefined;
+};
+
 /** Derives short, unique display names for a group's members and processes from the members' ids. */
 export class MemberNames {
   #members = PersistentMap.empty<Nameable>();
   /** By member id. Almost every journal entry needs a name, so each is derived only once. */
-  readonly #baseNames = new Map<string, string>();
-  /** The number of members with each base name. */
+  readonly #baseNames = new Map<string, BaseNames>();
+  /** The number of members with each base name, of either form. */
   readonly #counts = new Map<string, number>();
   readonly #processes = new ProcessNames();
 
@@ -50,10 +56,18 @@ export class MemberNames {
     return this.#processes;
   }
 
-  /** Returns a member's display name, or its id if the member is unknown. */
+  /**
+   * Returns a member's display name, or its id if the member is unknown.
+   *
+   * If instances share a client id, each member has its process's name, as `svc#3f2a9c1b-t1` has
+   * that of `svc#3f2a9c1b`. The member id tells apart only the namesakes within one process.
+   */
   nameOf(memberId: string): string {
-    const name = this.#baseNames.get(memberId);
-    if (name === undefined) return memberId;
+    const base = this.#baseNames.get(memberId);
+    if (base === undefined) return memberId;
+    const { inProcess } = base;
+    const name =
+      inProcess && this.#processes.hasNamesake(inProcess.processId) ? inProcess.name : base.name;
     return this.#counts.get(name) === 1 ? name : qualify({ memberId, name }).name;
   }
 
@@ -83,11 +97,16 @@ export class MemberNames {
 
   #count(member: Nameable, delta: 1 | -1): void {
     const name = baseName(member);
-    if (delta === 1) this.#baseNames.set(member.memberId, name);
-    else this.#baseNames.delete(member.memberId);
-    if (member.processId !== undefined)
-      this.#processes.count(member.processId, member, name, delta);
+    const { memberId, instanceId, processId } = member;
+    const inProcess =
+      processId !== undefined && instanceId === null && name !== memberId
+        ? { processId, name: withProcessId(name, processId) }
+        : undefined;
+    if (delta === 1) this.#baseNames.set(memberId, { name, inProcess });
+    else this.#baseNames.delete(memberId);
+    if (processId !== undefined) this.#processes.count(processId, member, name, delta);
     addCount(this.#counts, name, delta);
+    addCount(this.#counts, inProcess?.name, delta);
   }
 }
 
@@ -134,11 +153,14 @@ export function isGenerated(memberId: string): boolean {
   return WHOLE_GENERATED_ID.test(memberId);
 }
 
-function baseName({ memberId, instanceId, clientId }: Nameable): string {
+/** Returns a member's name without the suffixes that tell it from its namesakes. */
+export function baseName({ memberId, instanceId, clientId }: Nameable): string {
   const source = instanceId ?? (isGenerated(memberId) ? clientId : '');
   if (source === '') return memberId;
   const name = source.replace(STREAM_THREAD, '-t$1').replace(UUID, '$1');
-  if (name.length <= NAME_LENGTH_MAX) return name;
+  // A thread number counts as one digit, so that threads 9 and 10 keep the same part of the name.
+  const extraDigits = /-t?\d(\d{0,8})$/.exec(name)?.[1]?.length ?? 0;
+  if (name.length - extraDigits <= NAME_LENGTH_MAX) return name;
   // Shorten the middle, because instances of one application differ at the end of their names.
-  return `${name.slice(0, NAME_LENGTH_MAX / 3)}…${name.slice(-NAME_LENGTH_MAX / 2)}`;
+  return `${name.slice(0, NAME_LENGTH_MAX / 3)}…${name.slice(-NAME_LENGTH_MAX / 2 - extraDigits)}`;
 }

@@ -30,9 +30,14 @@ export class ProcessNames {
   /** Returns a process's display name. A process without one is shown by the start of its id. */
   nameOf(processId: string): string {
     const name = commonName(this.#processes.get(processId));
-    const shortId = UUID.test(processId) ? processId.slice(0, ID_PREFIX_LENGTH) : processId;
-    if (name === undefined) return shortId;
-    return this.#counts.get(name) === 1 ? name : `${name}#${shortId}`;
+    if (name === undefined) return shortProcessId(processId);
+    return this.#counts.get(name) === 1 ? name : withProcessId(name, processId);
+  }
+
+  /** Whether another process has the same name, apart from the start of its id. */
+  hasNamesake(processId: string): boolean {
+    const name = commonName(this.#processes.get(processId));
+    return name !== undefined && this.#counts.get(name) !== 1;
   }
 
   /** Adds a member to its process or, if `delta` is -1, removes it. */
@@ -52,6 +57,15 @@ export class ProcessNames {
     if (after === undefined) this.#processes.delete(processId);
     else this.#processes.set(processId, after);
   }
+}
+
+/** Adds the start of a process id to a name, before any thread number: `svc#3f2a9c1b-t1`. */
+export function withProcessId(name: string, processId: string): string {
+  return name.replace(/(?:-t\d+)?$/, (thread) => `#${shortProcessId(processId)}${thread}`);
+}
+
+function shortProcessId(processId: string): string {
+  return UUID.test(processId) ? processId.slice(0, ID_PREFIX_LENGTH) : processId;
 }
 
 /** Returns undefined if the process has no members left. */

@@ -4,7 +4,8 @@ import type { Group } from '../../machines/model/group.ts';
 import { hostAddress } from '../lib/format.ts';
 import type { Work } from '../lib/time-slicer.ts';
 import { containsWord } from './contains-word.ts';
-import { memberNames } from './member-names.ts';
+import { baseName, memberNames } from './member-names.ts';
+import { withProcessId } from './process-names.ts';
 import { narrowToTask } from './task-history.ts';
 
 export type JournalFilter = {
@@ -67,11 +68,13 @@ function* knownMembers(
 function aliasesOf(member: MemberRef | MemberIdentity): readonly (string | null | undefined)[] {
   if (!('clientId' in member)) return [member.name];
   const { name, instanceId, clientId, clientHost, processId } = member;
-  const unqualified = name.replace(/#[^#]*$/, '');
+  // A member's name changes when a namesake joins or leaves, so both of its forms match.
+  const base = baseName(member);
+  const forms = [base, withProcessId(base, processId)];
   return [
     name,
-    unqualified,
-    unqualified.replace(/-t\d+$/, ''),
+    ...forms,
+    ...forms.map((form) => form.replace(/-t\d+$/, '')),
     instanceId,
     instanceId?.replace(/-\d+$/, ''),
     clientId,

@@ -23,7 +23,7 @@ describe('member names', () => {
   });
 
   it('keeps the process and thread of a long name', () => {
-    expect(namesOf(`${'a'.repeat(200)}-${THREAD}`)[0]).to.match(/^a{16}…a{11}-3f2a9c1b-t12$/);
+    expect(namesOf(`${'a'.repeat(200)}-${THREAD}`)[0]).to.match(/^a{16}…a{12}-3f2a9c1b-t12$/);
   });
 
   it('tells members with the same client id apart', () => {

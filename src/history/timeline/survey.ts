@@ -23,6 +23,7 @@ import type { MemberIdentity, MemberRef, TaskPause } from '../../../machines/exp
 import type { Group } from '../../../machines/model/group.ts';
 import type { Work } from '../../lib/time-slicer.ts';
 import { type Holder, liveHolders, undoableEntries } from '../assignment-at.ts';
+import { baseName } from '../member-names.ts';
 import { ProcessNames } from '../process-names.ts';
 import { type MemberMark, marksOf, mergeMarks, temporaryLeaveText } from './marks.ts';
 import { MeasuredPauses } from './measured-pauses.ts';
@@ -113,7 +114,7 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const processIds = new Map<string, string>();
   for (const member of identities.values()) {
     processIds.set(member.name, member.processId);
-    yield names.count(member.processId, member, member.name.replace(/#[\w-]{6}$/, ''), 1);
+    yield names.count(member.processId, member, baseName(member), 1);
   }
   return {
     ...source,
