@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
+import { groupToken } from '../../src/admin/group-token.ts';
+import { Secret } from '../../src/lib/secret.ts';
 import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
 import { VIEWS, withServer } from './console-server.ts';
 
@@ -26,6 +28,8 @@ describe('console with an admin token', () => {
     await signIn('wrong');
     await see(page, 'The token is incorrect.');
     await expectAccessible(page, 'sign-in');
+    await signIn(groupToken(new Secret(TOKEN), 'orders'));
+    await see(page.getByRole('alert'), "A group token opens only that group's drain");
 
     await signIn(TOKEN);
     await link(page, 'orders').waitFor();

@@ -7,7 +7,8 @@ import { useLayoutEffect, useState } from 'preact/hooks';
 
 /** `anonymous` means that there is no token and that the server has not asked for one. */
 export type Access =
-  | { readonly state: 'anonymous' | 'signed-out' | 'rejected' }
+  | { readonly state: 'anonymous' | 'signed-out' }
+  | { readonly state: 'rejected'; readonly reason: string }
   | { readonly state: 'signed-in'; readonly token: string; readonly isReadOnly?: boolean };
 
 /** Several coordinators can share an origin under different path prefixes. */
@@ -51,14 +52,25 @@ export async function fetchWithToken(url: string, options: RequestInit): Promise
   const headers = new Headers(options.headers);
   if (access.state === 'signed-in') headers.set('authorization', `Bearer ${access.token}`);
   const response = await fetch(url, { ...options, headers });
-  if (response.status === UNAUTHORIZED && access === current) {
-    if (access.state === 'signed-in') setAccess({ state: 'rejected' });
+  const reason = response.status === UNAUTHORIZED ? await reasonOf(response) : undefined;
+  if (reason !== undefined && access === current) {
+    if (access.state === 'signed-in') setAccess({ state: 'rejected', reason });
     else if (access.state === 'anonymous') setAccess({ state: 'signed-out' });
   } else if (response.ok && access === current && access.state === 'signed-in') {
     const isReadOnly = response.headers.get('headgate-access') === 'read-only';
     if (isReadOnly !== (access.isReadOnly ?? false)) setAccess({ ...access, isReadOnly });
   }
   return response;
+}
+
+/** Only the server knows whether a token is incorrect, or valid for something else. */
+async function reasonOf(response: Response): Promise<string> {
+  // An error page from a proxy is not JSON.
+  const failure = await response
+    .clone()
+    .json()
+    .catch(() => undefined);
+  return String(failure?.error ?? 'The token was rejected.');
 }
 
 /** If the browser blocks storage, the token lasts until the page is reloaded. */

@@ -1,12 +1,13 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { setAccess, useAccess, useIsReadOnly } from '../api/token.ts';
+import { Text } from '../components/text.tsx';
 
 /** Replaces its children with the sign-in form while the server requires a token. */
 export function RequireSignIn({ children }: { readonly children: ComponentChildren }) {
-  const { state } = useAccess();
-  if (state === 'anonymous' || state === 'signed-in') return children;
-  return <SignIn isRejected={state === 'rejected'} />;
+  const access = useAccess();
+  if (access.state === 'anonymous' || access.state === 'signed-in') return children;
+  return <SignIn rejection={access.state === 'rejected' ? access.reason : undefined} />;
 }
 
 export function ReadOnlyBadge() {
@@ -30,7 +31,7 @@ export function SignOut() {
   );
 }
 
-function SignIn({ isRejected }: { readonly isRejected: boolean }) {
+function SignIn({ rejection }: { readonly rejection: string | undefined }) {
   const input = useRef<HTMLInputElement>(null);
   useLayoutEffect(() => {
     document.title = 'Sign in · Headgate';
@@ -41,7 +42,8 @@ function SignIn({ isRejected }: { readonly isRejected: boolean }) {
     event.preventDefault();
     const token = input.current?.value.trim() ?? '';
     // Other characters cannot be sent in a header, so no server has such a token.
-    setAccess(/^[!-~]+$/.test(token) ? { state: 'signed-in', token } : { state: 'rejected' });
+    if (/^[!-~]+$/.test(token)) setAccess({ state: 'signed-in', token });
+    else setAccess({ state: 'rejected', reason: 'The token is incorrect.' });
   }
 
   return (
@@ -55,9 +57,9 @@ function SignIn({ isRejected }: { readonly isRejected: boolean }) {
           Enter the value of <code>admin.token</code> or <code>admin.read.token</code>. This tab
           keeps it until you sign out or close the tab.
         </p>
-        {isRejected && (
+        {rejection !== undefined && (
           <p class="notice error" role="alert">
-            The token is incorrect.
+            <Text>{rejection}</Text>
           </p>
         )}
         <label>
