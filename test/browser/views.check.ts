@@ -41,6 +41,7 @@ describe('console views', () => {
     await expectAccessible(page, 'groups');
     await page.getByRole('searchbox').pressSequentially('bill');
     await expectCount(rows(page, 'Groups'), 1);
+    await see(page.locator('.stats'), /Need attention \(filtered\)\s*0/);
   });
 
   it('names the member that holds up a rebalance, until it revokes its tasks', async () => {
@@ -191,6 +192,19 @@ describe('console views', () => {
     await page.getByRole('link', { name: /orders-1 ?2 tasks/ }).click();
     await see(page.locator('.node.current'), 'Sub-topology 2');
     await expectCount(page.locator('.node.error'), 0);
+  });
+
+  it('leads from a subtopology to its own tasks, and finds a task by its whole id', async () => {
+    const subtopologies = ['1', '11'].map((subtopologyId) => ({
+      subtopologyId,
+      sourceTopics: [subtopologyId === '1' ? 'events' : 'orders-by-key-repartition'],
+    }));
+    await server.group('orders', { topology: { epoch: 0, subtopologies } }).grow('orders-1');
+    await open('topology');
+    await link(page, '12 stateless tasks').click();
+    await expectCount(rows(page, 'Processes').getByRole('link'), 12);
+    await page.getByRole('searchbox').fill('1_1');
+    await expectCount(rows(page, 'Processes').getByRole('link'), 1);
   });
 
   it('shows the assignor that the topology selects as the value of its setting', async () => {

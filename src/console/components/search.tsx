@@ -1,5 +1,6 @@
 import { useRef } from 'preact/hooks';
 import { setParameters, useRoute } from '../lib/route.ts';
+import { searchMatcher } from '../lib/search-matcher.ts';
 import { useShortcut } from '../lib/use-shortcut.ts';
 
 /** A search box whose text is stored in the URL parameter `q`. */
@@ -19,8 +20,9 @@ export function Search({ label }: { readonly label: string }) {
   );
 }
 
-/** Returns a function that tests whether any of its arguments contains the search text. */
+/** Returns a function that tests whether any of its arguments matches the search text. */
 export function useSearch(): (...texts: readonly (string | null)[]) => boolean {
-  const query = (useRoute().parameters['q'] ?? '').trim().toLowerCase();
-  return (...texts) => query === '' || texts.some((text) => text?.toLowerCase().includes(query));
+  const query = (useRoute().parameters['q'] ?? '').trim();
+  const matches = searchMatcher(query);
+  return (...texts) => query === '' || texts.some((text) => text !== null && matches(text));
 }

@@ -31,6 +31,9 @@ export function GroupsPage() {
   const hasCounts = data !== undefined && (groups.length > 0 || data.unavailableShards === 0);
   const sum = (field: 'members' | 'tasks') =>
     hasCounts ? groups.reduce((total, group) => total + group[field], 0) : '–';
+  // A figure that does not cover every group says so.
+  const filtered = search ? ' (filtered)' : '';
+  const scope = filtered || (omitted > 0 ? ' (listed)' : '');
   return (
     <>
       <div class="row">
@@ -67,10 +70,12 @@ export function GroupsPage() {
       {groups.some(({ groupId }) => groupId === SANDBOX_GROUP) && <SandboxLink />}
       <Stats
         values={{
-          Groups: hasCounts ? groups.length + omitted : '–',
-          'Need attention': hasCounts ? groups.filter(({ trouble }) => trouble).length : '–',
-          Members: sum('members'),
-          Tasks: sum('tasks'),
+          [`Groups${filtered}`]: hasCounts ? groups.length + omitted : '–',
+          [`Need attention${scope}`]: hasCounts
+            ? groups.filter(({ trouble }) => trouble).length
+            : '–',
+          [`Members${scope}`]: sum('members'),
+          [`Tasks${scope}`]: sum('tasks'),
         }}
       />
       <Card title="Groups" actions={<Search label="Search groups" />}>
