@@ -7,7 +7,7 @@ import { progressLabel } from '../../components/progress-badge.tsx';
 import { useSearch } from '../../components/search.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { TaskLink } from '../../components/task-link.tsx';
-import { Id } from '../../components/text.tsx';
+import { Id, Line } from '../../components/text.tsx';
 import { formatCount, formatNumber } from '../../lib/format.ts';
 import { searchTerms } from '../../lib/member-search.ts';
 import { ROLE_LABELS, ROLES, type Role } from '../../lib/roles.ts';
@@ -40,13 +40,13 @@ const COLUMNS: readonly Column<Row>[] = [
         {members.every(({ state }) => state === 'away') && <MemberStateBadge state="away" />}
         <p>{heldText(members)}</p>
         <p class="detail">
-          <Id>
+          <Line>
             {[
               hostAddress(host),
               formatCount(members.length, 'member'),
               ...Object.entries(tags).map((tag) => tag.join('=')),
             ].join(' · ')}
-          </Id>
+          </Line>
         </p>
       </>
     ),
