@@ -135,6 +135,7 @@ const ALLOWED_IMPORTS: Record<string, string[]> = {
   'src/console/': [
     'src/admin/api/applications.ts',
     'src/admin/api/types.ts',
+    'src/admin/api/what-if/limits.ts',
     'src/admin/topology-routes.ts',
     'src/cli/demo/sandbox-api.ts',
     'src/history/timeline/types.ts',

@@ -17,7 +17,10 @@ describe('drains in the console', () => {
 
   async function select(name: string): Promise<void> {
     await button('Drain a process…');
-    await page.getByRole('dialog').getByRole('combobox').selectOption({ label: name });
+    await page
+      .getByRole('dialog')
+      .getByRole('combobox')
+      .selectOption({ label: `${name} on 127.0.0.1` });
   }
 
   it('drains a process after a confirmation, shows progress and refusals, and undoes it', async () => {
@@ -60,6 +63,59 @@ describe('drains in the console', () => {
     await button('Undo');
     await expectCount(rows(page, 'Drains'), 0);
     await application.balanced();
+  });
+
+  it('clears the selection of a process that leaves, also while updates are paused', async () => {
+    await createTopics(server.connection(), { in: 6 });
+    application = await new DrainApplication(server.address()).start('a', 'b', 'c');
+    await page.goto(server.url('/#/groups/orders/overview'));
+    const dialog = page.getByRole('dialog');
+    const drain = dialog.getByRole('button', { name: 'Drain' });
+    await select('c');
+    await application.stop(['c']);
+    await see(dialog, 'c has left the group.');
+    expect(await dialog.getByRole('combobox').inputValue()).to.equal('');
+    expect(await drain.isDisabled()).to.equal(true);
+    await button('Cancel');
+
+    await button('Pause');
+    await select('b');
+    // The process leaves after the click, so no late update can disable the button.
+    await page.route('**/drain', async (route) => {
+      await application.stop(['b']);
+      await route.continue();
+    });
+    await drain.click();
+    await expectCount(dialog.getByRole('option'), 2);
+    await see(dialog, 'b has left the group.');
+    await expectCount(dialog.getByRole('alert'), 0);
+  });
+
+  it('reports a request whose dialog has closed, also while updates are paused', async () => {
+    await createTopics(server.connection(), { in: 6 });
+    application = await new DrainApplication(server.address()).start('a', 'b');
+    await page.goto(server.url('/#/groups/orders/overview'));
+    await button('Pause');
+    async function closeWhilePending(action: string, pendingText: string): Promise<void> {
+      const { promise: released, resolve: release } = Promise.withResolvers<void>();
+      await page.route(/drain$/, (route) => released.then(() => route.continue()), { times: 1 });
+      await button(action);
+      await button('Close');
+      await see(page.getByRole('status'), pendingText);
+      release();
+    }
+
+    await select('b');
+    await closeWhilePending('Drain', 'The drain of b was requested, and may still start.');
+    await see(page.getByRole('status'), 'The drain of b has started.');
+    await expectCount(rows(page, 'Drains'), 1);
+    await select('a');
+    await closeWhilePending('Drain', 'The drain of a was requested');
+    await see(page.getByRole('alert'), 'no other process can take the tasks');
+    await button('Undo…');
+    await button('Undo');
+    await see(page.getByRole('status'), 'The drain of b has been undone.');
+    await expectCount(rows(page, 'Drains'), 0);
   });
 
   it('shows a store that prevents drains as text, before a drain and in its refusal', async () => {

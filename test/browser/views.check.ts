@@ -217,7 +217,7 @@ describe('console views', () => {
   });
 
   it('simulates changes and keeps them in the URL', async () => {
-    await twoMembers();
+    const group = await twoMembers();
     await open('what-if');
     const simulate = page.getByRole('button', { name: 'Simulate' });
     await page.getByLabel('Add instances').fill('1');
@@ -238,8 +238,23 @@ describe('console views', () => {
       assignor: 'balanced',
     });
     await expectCount(rows(page, 'Moves'), 6);
+
+    await group.members[1]?.leave();
+    await see(page, 'orders-2 has left the group.');
+    expect(await page.getByLabel('Remove instance').inputValue()).to.equal('');
+    await page.reload();
+    await see(page.getByRole('alert'), 'The instance to remove has left the group.');
+    const [next] = await Promise.all([page.waitForRequest(/api\/what-if/), simulate.click()]);
+    expect(next.postDataJSON()).not.to.have.property('removeProcesses');
+    await expectCount(page.getByRole('alert'), 0);
+
     await open('what-if?assignor=absent');
     await see(page.getByRole('alert'), 'absent');
+    await open('what-if?add=101');
+    await see(
+      page.getByRole('alert'),
+      '"Add instances" must be a whole number from 0 to 100, but is "101".',
+    );
   });
 
   it('pages, sorts and searches 1,000 members and 10,000 tasks', async () => {

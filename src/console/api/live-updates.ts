@@ -15,6 +15,11 @@ export const ConnectionStatus = createContext<Connection>('connecting');
 /** Emits `change` when the data on the page may be out of date. */
 export const changes = new EventTarget();
 
+/** Fetches the data on the page again, even while live updates are paused. */
+export function refresh(): void {
+  changes.dispatchEvent(new Event('change'));
+}
+
 /** Follows the changes of one group, or of the group list. */
 export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
   const [connection, setConnection] = useState<Connection>('connecting');
@@ -43,7 +48,7 @@ export function useLiveUpdates(group: string | undefined, isPaused: boolean) {
       setConnection('live');
       setLastEventAtMs((JSON.parse(data) as LiveEvent).nowMs);
       schedule(onFailure, SILENCE_TIMEOUT_MS);
-      if (type === 'changed') changes.dispatchEvent(new Event('change'));
+      if (type === 'changed') refresh();
     }
 
     // The server and proxies routinely close long-lived streams, so reconnect without reporting a

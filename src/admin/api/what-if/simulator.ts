@@ -5,6 +5,7 @@ import type { AdminDependencies } from '../../dependencies.ts';
 import { HttpError } from '../../http-error.ts';
 import { requireGroup } from '../../route.ts';
 import type { WhatIfRequest, WhatIfResponse } from '../types.ts';
+import { WHAT_IF_RANGES } from './limits.ts';
 import { describeOutcome } from './outcome.ts';
 import { buildScenario, SCENARIO_GROUP_ID } from './scenario.ts';
 
@@ -18,10 +19,10 @@ export const WHAT_IF_BODY = {
     type: 'object',
     additionalProperties: false,
     properties: {
-      addInstances: { type: 'integer', minimum: 0, maximum: 100 },
-      threads: { type: 'integer', minimum: 1, maximum: 64 },
+      addInstances: { type: 'integer', ...WHAT_IF_RANGES.addInstances },
+      threads: { type: 'integer', ...WHAT_IF_RANGES.threads },
       removeProcesses: { type: 'array', maxItems: 100, items: { type: 'string' } },
-      standbys: { type: 'integer', minimum: 0, maximum: 10 },
+      standbys: { type: 'integer', ...WHAT_IF_RANGES.standbys },
       assignor: { type: 'string', maxLength: 256 },
     } satisfies Record<keyof WhatIfRequest, object>,
   },

@@ -1,17 +1,20 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type { ProcessSelectors } from '../../../admin/api/types.ts';
+import type { ProcessRow, ProcessSelectors } from '../../../admin/api/types.ts';
+import { refresh } from '../../api/live-updates.ts';
 import { groupUrl, request } from '../../api/request.ts';
-import { Text } from '../../components/text.tsx';
+import { DrainNotice, type DrainReport, type DrainRoute, drainReport } from './drain-report.tsx';
 
 type Props = {
   readonly groupId: string;
-  readonly route: 'drain' | 'undrain';
-  /** Empty until the user has selected a process. */
-  readonly processId: string;
+  readonly route: DrainRoute;
+  /** Undefined while no process is selected. */
+  readonly process: Pick<ProcessRow, 'processId' | 'name'> | undefined;
   readonly title: string;
   readonly action: string;
   readonly onClose: () => void;
+  /** Receives what the dialog cannot show, because it has closed. */
+  readonly onReport: (report: DrainReport) => void;
   readonly children: ComponentChildren;
 };
 
@@ -19,47 +22,61 @@ type Props = {
 export function DrainDialog({
   groupId,
   route,
-  processId,
+  process,
   title,
   action,
   onClose,
+  onReport,
   children,
 }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const [{ isPending, error }, setStatus] = useState<{ isPending?: true; error?: string }>({});
+  // A ref, because the dialog's close event can arrive before the next render.
+  const pending = useRef<DrainReport>(undefined);
+  const [latest, setLatest] = useState<{ processId: string; report: DrainReport }>();
   useLayoutEffect(() => dialog.current?.showModal(), []);
 
   async function submit(event: Event): Promise<void> {
     event.preventDefault();
-    setStatus({ isPending: true });
+    if (process === undefined) return;
+    const { processId, name } = process;
+    pending.current = drainReport(route, name);
+    setLatest({ processId, report: pending.current });
     const body: ProcessSelectors = { processIds: [processId] };
     const url = groupUrl(groupId, route);
     const result = await request(url, new AbortController().signal, JSON.stringify(body));
+    pending.current = undefined;
+    refresh();
+    const report = drainReport(route, name, result);
     if (result.error === undefined) dialog.current?.close();
-    else setStatus({ error: result.status === undefined ? NO_RESPONSE : result.error });
+    if (dialog.current?.open) setLatest({ processId, report });
+    else onReport(report);
   }
 
+  function close(): void {
+    if (pending.current !== undefined) onReport(pending.current);
+    onClose();
+  }
+
+  const isPending = pending.current !== undefined;
+  // A refusal applies only to the process that it was for.
+  const isShown = latest !== undefined && (isPending || latest.processId === process?.processId);
   return (
     <dialog
       ref={dialog}
       class="confirmation"
       aria-label={title}
-      onClose={onClose}
+      onClose={close}
       onKeyDown={(event) => event.stopPropagation()}
     >
       <form class="stack" onSubmit={submit}>
         <h2>{title}</h2>
         {children}
-        {error !== undefined && (
-          <p class="notice error" role="alert">
-            <Text>{error}</Text>
-          </p>
-        )}
+        {isShown && <DrainNotice report={latest.report} />}
         <div class="row">
           <button type="button" onClick={() => dialog.current?.close()}>
-            Cancel
+            {isPending ? 'Close' : 'Cancel'}
           </button>
-          <button type="submit" disabled={isPending || processId === ''}>
+          <button type="submit" disabled={isPending || process === undefined}>
             {action}
           </button>
         </div>
@@ -67,5 +84,3 @@ export function DrainDialog({
     </dialog>
   );
 }
-
-const NO_RESPONSE = 'The coordinator did not respond. It is safe to try again.';

@@ -1,12 +1,17 @@
 import { useState } from 'preact/hooks';
 import type { ProcessRow } from '../../../admin/api/types.ts';
-import { escapeLine } from '../../../lib/escape.ts';
 import { useIsReadOnly } from '../../api/token.ts';
+import { ProcessSelect } from '../../components/process-select.tsx';
 import { DrainDialog } from './drain-dialog.tsx';
+import type { DrainReport } from './drain-report.tsx';
 
-type Props = { readonly groupId: string; readonly processes: readonly ProcessRow[] };
+type Props = {
+  readonly groupId: string;
+  readonly processes: readonly ProcessRow[];
+  readonly onReport: (report: DrainReport) => void;
+};
 
-export function StartDrain({ groupId, processes }: Props) {
+export function StartDrain({ groupId, processes, onReport }: Props) {
   // Undefined while the dialog is closed.
   const [processId, setProcessId] = useState<string>();
   const isReadOnly = useIsReadOnly();
@@ -22,29 +27,24 @@ export function StartDrain({ groupId, processes }: Props) {
         <DrainDialog
           groupId={groupId}
           route="drain"
-          processId={processId}
+          process={candidates.find((process) => process.processId === processId)}
           title="Drain a process"
           action="Drain"
           onClose={() => setProcessId(undefined)}
+          onReport={onReport}
         >
           <p>
             Its tasks keep running until other processes have restored their state, and then move.
             The process gets no tasks until it restarts, or the drain is undone or expires.
           </p>
-          <label>
-            Process
-            <select
-              value={processId}
-              onInput={({ currentTarget }) => setProcessId(currentTarget.value)}
-            >
-              <option value="">Select a process</option>
-              {candidates.map((process) => (
-                <option key={process.processId} value={process.processId}>
-                  {escapeLine(process.name)}
-                </option>
-              ))}
-            </select>
-          </label>
+          <ProcessSelect
+            label="Process"
+            none="Select a process"
+            processes={processes}
+            omitsDraining
+            value={processId}
+            onChange={setProcessId}
+          />
         </DrainDialog>
       )}
     </>

@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import { useLag } from '../../api/use-lag.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
@@ -7,6 +8,7 @@ import { Search } from '../../components/search.tsx';
 import { StateAge } from '../../components/state-age.tsx';
 import { Stats } from '../../components/stats.tsx';
 import { formatCount, formatNumber } from '../../lib/format.ts';
+import { DrainNotice, type DrainReport } from '../drains/drain-report.tsx';
 import { Drains } from '../drains/drains.tsx';
 import { StartDrain } from '../drains/start-drain.tsx';
 import type { ViewProps } from '../view-props.ts';
@@ -17,9 +19,14 @@ export function OverviewView({ group }: ViewProps) {
   const { groupId, held } = group;
   const resource = useResource('members', { group: groupId });
   const lag = useLag(groupId);
+  const [report, setReport] = useState<DrainReport>();
   const actions = (
     <>
-      <StartDrain groupId={groupId} processes={resource.data?.processes ?? []} />
+      <StartDrain
+        groupId={groupId}
+        processes={resource.data?.processes ?? []}
+        onReport={setReport}
+      />
       <Search label="Search by name, id or host" />
     </>
   );
@@ -37,7 +44,8 @@ export function OverviewView({ group }: ViewProps) {
         }}
       />
       <Findings group={group} />
-      <Drains group={group} />
+      <Drains group={group} onReport={setReport} />
+      {report && <DrainNotice report={report} />}
       <Card title="Members" actions={actions}>
         <Loaded resource={resource}>
           {({ members }) => <MemberTable groupId={groupId} members={members} lag={lag} />}

@@ -1,8 +1,9 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { ProcessRow } from '../../../admin/api/types.ts';
-import { escapeLine } from '../../../lib/escape.ts';
+import { ProcessSelect } from '../../components/process-select.tsx';
 import { type UrlParameters, useRoute } from '../../lib/route.ts';
 import type { ViewProps } from '../view-props.ts';
+import { NUMBER_FIELDS } from './number-fields.ts';
 
 type Props = ViewProps & {
   readonly processes: readonly ProcessRow[];
@@ -25,6 +26,18 @@ export function WhatIfForm({ group, processes, onSubmit }: Props) {
     onInput: ({ currentTarget }: { currentTarget: { value: string } }) =>
       setFields({ ...fields, [name]: currentTarget.value }),
   });
+  function numberField(
+    name: keyof typeof NUMBER_FIELDS,
+    attributes: { required?: boolean; placeholder?: string },
+  ) {
+    const { label, minimum, maximum } = NUMBER_FIELDS[name];
+    return (
+      <label>
+        {label}
+        <input type="number" min={minimum} max={maximum} {...attributes} {...bind(name)} />
+      </label>
+    );
+  }
   return (
     <form
       class="fields padded"
@@ -33,35 +46,16 @@ export function WhatIfForm({ group, processes, onSubmit }: Props) {
         onSubmit(fields);
       }}
     >
-      <label>
-        Add instances
-        <input type="number" min="0" max="100" required {...bind('add')} />
-      </label>
-      <label>
-        Threads per new instance
-        <input type="number" min="1" max="64" placeholder="Group median" {...bind('threads')} />
-      </label>
-      <label>
-        Remove instance
-        <select {...bind('remove')}>
-          <option value="">None</option>
-          {processes.map(({ processId, name }) => (
-            <option key={processId} value={processId}>
-              {escapeLine(name)}
-            </option>
-          ))}
-        </select>
-      </label>
-      <label>
-        Standby replicas
-        <input
-          type="number"
-          min="0"
-          max="10"
-          placeholder={`Current (${group.standbyReplicas})`}
-          {...bind('standbys')}
-        />
-      </label>
+      {numberField('add', { required: true })}
+      {numberField('threads', { placeholder: 'Group median' })}
+      <ProcessSelect
+        label="Remove instance"
+        none="None"
+        processes={processes}
+        value={fields.remove}
+        onChange={(processId) => setFields({ ...fields, remove: processId })}
+      />
+      {numberField('standbys', { placeholder: `Current (${group.standbyReplicas})` })}
       <label>
         Assignor
         <select {...bind('assignor')}>
