@@ -41,6 +41,7 @@ describe('console views', () => {
     await expectAccessible(page, 'groups');
     await page.getByRole('searchbox').pressSequentially('bill');
     await expectCount(rows(page, 'Groups'), 1);
+    await see(page.locator('.stats'), /Need attention \(filtered\)\s*0/);
   });
 
   it('names the member that holds up a rebalance, until it revokes its tasks', async () => {
@@ -193,6 +194,19 @@ describe('console views', () => {
     await expectCount(page.locator('.node.error'), 0);
   });
 
+  it('leads from a subtopology to its own tasks, and finds a task by its whole id', async () => {
+    const subtopologies = ['1', '11'].map((subtopologyId) => ({
+      subtopologyId,
+      sourceTopics: [subtopologyId === '1' ? 'events' : 'orders-by-key-repartition'],
+    }));
+    await server.group('orders', { topology: { epoch: 0, subtopologies } }).grow('orders-1');
+    await open('topology');
+    await link(page, '12 stateless tasks').click();
+    await expectCount(rows(page, 'Processes').getByRole('link'), 12);
+    await page.getByRole('searchbox').fill('1_1');
+    await expectCount(rows(page, 'Processes').getByRole('link'), 1);
+  });
+
   it('shows the assignor that the topology selects as the value of its setting', async () => {
     await server.group('orders', { topology: COUNT_TOPOLOGY }).grow('orders-1');
     await open('config?q=assignor.name');
@@ -203,7 +217,7 @@ describe('console views', () => {
   });
 
   it('simulates changes and keeps them in the URL', async () => {
-    await twoMembers();
+    const group = await twoMembers();
     await open('what-if');
     const simulate = page.getByRole('button', { name: 'Simulate' });
     await page.getByLabel('Add instances').fill('1');
@@ -224,8 +238,23 @@ describe('console views', () => {
       assignor: 'balanced',
     });
     await expectCount(rows(page, 'Moves'), 6);
+
+    await group.members[1]?.leave();
+    await see(page, 'orders-2 has left the group.');
+    expect(await page.getByLabel('Remove instance').inputValue()).to.equal('');
+    await page.reload();
+    await see(page.getByRole('alert'), 'The instance to remove has left the group.');
+    const [next] = await Promise.all([page.waitForRequest(/api\/what-if/), simulate.click()]);
+    expect(next.postDataJSON()).not.to.have.property('removeProcesses');
+    await expectCount(page.getByRole('alert'), 0);
+
     await open('what-if?assignor=absent');
     await see(page.getByRole('alert'), 'absent');
+    await open('what-if?add=101');
+    await see(
+      page.getByRole('alert'),
+      '"Add instances" must be a whole number from 0 to 100, but is "101".',
+    );
   });
 
   it('pages, sorts and searches 1,000 members and 10,000 tasks', async () => {
