@@ -196,7 +196,7 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     const hasFailed = () =>
       cluster.logs.read().some(({ text }) => text.includes('NumberFormatException'));
     await waitFor('a pod that fails', hasFailed, progress.waiting(APP));
-    const commands = commandsOf(PAGE, 'kubectl rollout undo');
+    const commands = commandsOf(PAGE, 'kubectl rollout undo').replace('=3', `=${PODS}`);
     await cluster.shell(commands.replaceAll('deployment/payments', SET).replace('payments', APP));
     await balanced(PODS);
   });
