@@ -97,6 +97,19 @@ describe('highly_available in a running group', () => {
     ];
     expect(activesOf(group('highly_available', 3, members))).to.deep.equal(['0_0', '0_1', '0_2']);
   });
+
+  it('does not trade a standby that is behind for a warm-up that is no further', () => {
+    const members = [
+      pod('a', { 0: 20n }, { standby: tasks({ 0: [0] }) }),
+      pod('b', { 0: 9n }, { warmup: tasks({ 0: [0] }) }),
+      pod(
+        'c',
+        { 0: 90_000n, 1: 90_000n },
+        { active: tasks({ 0: [2] }), standby: tasks({ 0: [0, 1] }) },
+      ),
+    ];
+    expect(activesOf(group('highly_available', 3, members))).to.deep.equal(['0_0', '0_1', '0_2']);
+  });
 });
 
 describe('sticky after a revision', () => {

@@ -58,19 +58,21 @@ export function revisePlacement(
   const { workspace } = run;
   const { tasks, subtopologies } = listPlacedTasks(workspace);
   const before = measure(workspace, tasks, workspace.taskProcess);
-  // In a running group, a task on an older copy is not worth a search. The task keeps running elsewhere
-  // while that copy catches up.
+  // In a running group, a task on an older copy is worth neither a search nor a revision. The task keeps
+  // running elsewhere while that copy catches up.
+  const costOf = ({ restorations, cost }: typeof before): number =>
+    workspace.stats.heldTasks === 0 ? cost : restorations * RESTORATION;
   const mayImprove =
     run.isUneven ||
     before.restorations > countUnavoidableRestorations(workspace, shares, tasks) ||
-    (workspace.stats.heldTasks === 0 && before.cost > before.restorations * RESTORATION);
+    costOf(before) > before.restorations * RESTORATION;
   if (!mayImprove) return;
   const pools = balance === 'overall' ? [tasks] : subtopologies;
   const network = new PlacementNetwork(workspace, shares, pools);
   const placement = network.solve();
   if (placement === undefined) return;
-  const { cost } = measure(workspace, tasks, placement);
-  if (cost - network.removedImbalance * IMBALANCE >= before.cost) return;
+  const after = measure(workspace, tasks, placement);
+  if (costOf(after) - network.removedImbalance * IMBALANCE >= costOf(before)) return;
   workspace.taskProcess.set(placement);
   run.isRevised = true;
 }
