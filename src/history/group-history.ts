@@ -19,9 +19,10 @@ import { describeTransition } from './describe-transition.ts';
 import { InstanceFailures } from './instance-failures.ts';
 import { generatedIdsIn, isGenerated, MemberNames } from './member-names.ts';
 import { MoveTracker } from './move-tracker.ts';
-import { type PauseContext, PauseTracker } from './pause-tracker.ts';
+import { PauseTracker } from './pause-tracker.ts';
 import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
 import { recordFailures, recordStaticLeave } from './record-failures.ts';
+import type { PauseContext } from './restoration-report.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
 import { unfinishedDrainEvents } from './unfinished-drains.ts';
 

@@ -14,7 +14,6 @@ import { isClosedByClient } from '../../machines/model/presence.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
 import { taskKeys } from '../../machines/model/task-list.ts';
 import { NO_TASKS } from '../../machines/model/tasks.ts';
-import { isWithin } from '../../machines/model/timing.ts';
 import type {
   GroupTransientState,
   MemberTransientState,
@@ -33,24 +32,14 @@ import {
   pauseOf,
   taskPauseOf,
 } from './pause-account.ts';
-import {
-  isConclusive,
-  type Restorations,
-  readRestorations,
-  reportDueMs,
-} from './restoration-report.ts';
+import { PauseAdoption, type RestoringTasks } from './pause-adoption.ts';
+import { type PauseContext, type Restorations, readRestorations } from './restoration-report.ts';
 import { RestorationWatch } from './restoration-watch.ts';
 
 export type MeasuredPause = Omit<EventOf<'pauseMeasured'>, 'type'>;
 
 /** What a group's pauses add up to since it was loaded. Neither value ever decreases. */
 export type PauseTotals = { taskMs: number; incomplete: number };
-
-export type PauseContext = {
-  readonly settings: GroupSettings;
-  /** Whether members are asked to report their new tasks with their next heartbeat. */
-  readonly hasPromptReports: boolean;
-};
 
 /** A member with tasks that it has yet to be seen running. */
 type Owner = {
@@ -59,9 +48,6 @@ type Owner = {
   applied: MemberTransientState | undefined;
   heardAtMs: number;
 };
-
-/** The member's report in which a restoration was first seen. */
-type Report = { readonly memberId: string; readonly atMs: number };
 
 const UNOWNED_MAX = 100_000;
 /** A figure can take a moment to become readable in the journal, so the latest ones are kept. */
@@ -74,10 +60,7 @@ const PROGRESS_SHARE = 0.1;
  * Adds up the time for which a group's active tasks do not run: from the last sign that a task ran
  * until it runs on its next owner. See docs/reference/history.md#paused-task-seconds.
  *
- * Most pauses begin when a member releases a task. The tracker sees no release before a group's
- * start, before its load, or when a store is rebuilt in place, so it also *adopts* any task that a
- * report shows as restoring. For example, a stopped application gets its tasks at 0 s, and reports at
- * 5 s that it restores them. Their pauses are dated back to 0 s, and added to the start's rebalance.
+ * Most pauses begin when a member releases a task. `PauseAdoption` finds the others in the reports.
  */
 export class PauseTracker {
   readonly totals: PauseTotals = { taskMs: 0, incomplete: 0 };
@@ -90,47 +73,26 @@ export class PauseTracker {
   readonly #owners = new Map<string, Owner>();
   /** The static members that have left temporarily. They keep their tasks, but do not run them. */
   readonly #away = new Set<string>();
-  /** The time of each member's earliest report of a restoration that has yet to be judged. */
-  readonly #reports = new Map<string, number>();
-  /** The group's load or the first assignment of its start. No task was seen running before it. */
-  #origin: { readonly atMs: number; readonly isLoad: boolean } | 'awaited' | undefined;
-  /** The latest rebalance that has ended. The first reports of its tasks usually come later. */
-  #previous: { readonly account: Account; readonly endedAtMs: number } | undefined;
-  /** The end of each task's latest pause. Its next one begins no earlier, so no time is counted twice. */
-  readonly #closedAtMs = new Map<string, number>();
+  readonly #adoption: PauseAdoption;
 
   constructor(loadedAtMs?: number) {
-    if (loadedAtMs !== undefined) this.#origin = { atMs: loadedAtMs, isLoad: true };
+    this.#adoption = new PauseAdoption(loadedAtMs);
   }
 
   /** Whether {@link adopt} or {@link poll} has anything to look for. */
   get awaitsReports(): boolean {
-    return this.#owners.size > 0 || this.#reports.size > 0;
+    return this.#owners.size > 0 || this.#adoption.hasReports;
   }
 
   /** Notes that a member has reported the restoration of an active task. */
   reported(memberId: string, atMs: number): void {
-    if (!this.#reports.has(memberId)) this.#reports.set(memberId, atMs);
+    this.#adoption.reported(memberId, atMs);
   }
 
   /** Starts a pause for each task that the noted reports show as restoring, unless it has one. */
-  adopt({ group, transient }: GroupView, nowMs: number, context: PauseContext): void {
-    const { settings, hasPromptReports } = context;
-    const dueMs = reportDueMs(settings, hasPromptReports);
-    for (const [memberId, atMs] of this.#reports) {
-      const [member, state] = [group.members.get(memberId), transient.members.get(memberId)];
-      const isNew = isWithin(dueMs, state?.tasksChangedAtMs, nowMs);
-      const reported = member && !hasTemporarilyLeft(member) ? readRestorations(state, member) : [];
-      const restorations = [...reported].filter(([task]) => !this.#unowned.has(task));
-      const tasks = restorations
-        .filter(([, restoration]) => isConclusive(restoration, member, isNew, settings))
-        .map(([task]) => task);
-      // A client does not repeat an unchanged report, so the same one is judged again later.
-      const mayBecomeConclusive = isNew && tasks.length < restorations.length;
-      const isUncommitted = (state?.reportedAtMs ?? 0) < atMs && isWithin(dueMs, atMs, nowMs);
-      if (!mayBecomeConclusive && !isUncommitted) this.#reports.delete(memberId);
-      this.#startPauses(tasks, { memberId, atMs }, state, context);
-    }
+  adopt(view: GroupView, nowMs: number, context: PauseContext): void {
+    for (const restoring of this.#adoption.takeRestoring(view, this.#unowned, nowMs, context))
+      this.#startPauses(restoring, context);
   }
 
   /** Starts the account of a rebalance. It takes over a pause that has none yet. */
@@ -139,7 +101,7 @@ export class PauseTracker {
     account.rebalance = rebalance;
     if (kind === 'start') {
       account.isStart = true;
-      this.#origin = 'awaited';
+      this.#adoption.groupStarted();
     } else if (kind !== 'running') addGap(account, kind);
   }
 
@@ -149,7 +111,7 @@ export class PauseTracker {
     for (const event of events) {
       if (event.type === 'memberRemoved') this.#away.delete(event.member.memberId);
       if (event.type !== 'tasksChanged') continue;
-      if (this.#origin === 'awaited' && event.added.active) this.#origin = { atMs, isLoad: false };
+      if (event.added.active) this.#adoption.tasksAssigned(atMs);
       if (event.removed.active === undefined) continue;
       const member = change.before?.members.get(event.member.memberId);
       if (member) this.#release(member, event.removed.active, entry, change, context);
@@ -190,7 +152,7 @@ export class PauseTracker {
     }
     this.#unowned.clear();
     this.#owners.clear();
-    this.#closedAtMs.clear();
+    this.#adoption.groupStopped();
     const current = this.#current;
     // The orderly stop of a group's only member interrupts nothing.
     if (current?.rebalance === null && current.taskMs === 0) this.#current = undefined;
@@ -207,7 +169,7 @@ export class PauseTracker {
     this.#unowned.clear();
     const account = this.#account();
     this.#current = undefined;
-    this.#previous = { account, endedAtMs };
+    this.#adoption.rebalanceEnded(account, endedAtMs);
     if (account.openTasks > 0) this.#lingering.push(account);
     else this.#countIfIncomplete(account);
     return { pause: pauseOf(account), ...longestOf(this.#pausesOf(account)) };
@@ -360,61 +322,31 @@ export class PauseTracker {
   }
 
   /** Starts the pauses of a member's restoring tasks that have none. */
-  #startPauses(
-    restoring: readonly string[],
-    { memberId, atMs }: Report,
-    state: MemberTransientState | undefined,
-    { settings, hasPromptReports }: PauseContext,
-  ): void {
-    const owner = this.#owners.get(memberId) ?? newOwner(atMs);
-    const tasks = restoring.filter((task) => !owner.tasks.has(task));
+  #startPauses(restoring: RestoringTasks, context: PauseContext): void {
+    const owner = this.#owners.get(restoring.memberId) ?? newOwner(restoring.atMs);
+    const tasks = restoring.tasks.filter((task) => !owner.tasks.has(task));
     if (tasks.length === 0) return;
-    this.#owners.set(memberId, owner);
+    this.#owners.set(restoring.memberId, owner);
     owner.applied = undefined;
-    const dueMs = reportDueMs(settings, hasPromptReports);
-    // After a start a client has every store to open, and after a load it has to reconnect first.
-    const isRecent = (sinceMs: number | undefined): boolean =>
-      isWithin(dueMs + settings.taskOffsetIntervalMs, sinceMs, atMs);
-    const origin =
-      this.#origin !== 'awaited' && isRecent(this.#origin?.atMs) ? this.#origin : undefined;
-    const changedAtMs = isWithin(dueMs, state?.tasksChangedAtMs, atMs)
-      ? state?.tasksChangedAtMs
-      : undefined;
-    const account = this.#accountForReport(
-      (origin ?? changedAtMs) !== undefined && isRecent(this.#previous?.endedAtMs),
+    const pauses = this.#adoption.datePauses(
+      { ...restoring, tasks },
+      (previous) => this.#accountForReport(previous),
+      context,
     );
-    const counted = account.endedTasks;
-    for (const task of tasks) {
-      const since = counted.has(task) ? undefined : origin;
-      const startMs = Math.max(
-        this.#closedAtMs.get(task) ?? 0,
-        Math.min(atMs, since?.atMs ?? changedAtMs ?? atMs),
-      );
-      const followsLoad = since?.isLoad === true;
-      if (followsLoad) addGap(account, 'unobserved');
-      if (!counted.has(task)) account.tasks++;
+    for (const paused of pauses) {
+      const { account, task, startMs } = paused;
+      if (!account.endedTasks.has(task)) account.tasks++;
       account.openTasks++;
       account.progressDueAtMs ??= startMs + PROGRESS_INTERVAL_MS_MIN;
-      const watch = new RestorationWatch(startMs, true);
-      owner.tasks.set(task, {
-        account,
-        task,
-        startMs,
-        countedUntilMs: startMs,
-        isEstimate: true,
-        followsLoad,
-        watch,
-      });
+      owner.tasks.set(task, { ...paused, watch: new RestorationWatch(startMs, true) });
     }
   }
 
   /** Returns the open rebalance's account, or else reopens the previous one if that assigned the tasks. */
-  #accountForReport(followsPrevious: boolean): Account {
-    const account =
-      followsPrevious && !this.#current?.rebalance ? this.#previous?.account : undefined;
-    if (account === undefined) return this.#account();
-    if (!this.#lingering.includes(account)) this.#lingering.push(account);
-    return account;
+  #accountForReport(previous: Account | undefined): Account {
+    if (previous === undefined || this.#current?.rebalance) return this.#account();
+    if (!this.#lingering.includes(previous)) this.#lingering.push(previous);
+    return previous;
   }
 
   /** A task that was not paused gets a pause only if a report shows that it is being restored. */
@@ -494,8 +426,7 @@ export class PauseTracker {
 
   #close(paused: PausedTask): void {
     closePause(paused);
-    const { task, countedUntilMs } = paused;
-    this.#closedAtMs.set(task, Math.max(this.#closedAtMs.get(task) ?? 0, countedUntilMs));
+    this.#adoption.pauseClosed(paused);
   }
 
   #countIfIncomplete(account: Account): void {

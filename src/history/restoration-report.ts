@@ -23,6 +23,12 @@ export type Restoration = {
 
 export type Restorations = ReadonlyMap<string, Restoration>;
 
+export type PauseContext = {
+  readonly settings: GroupSettings;
+  /** Whether members are asked to report their new tasks with their next heartbeat. */
+  readonly hasPromptReports: boolean;
+};
+
 const NONE: Restorations = new Map();
 
 /**
