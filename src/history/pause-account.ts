@@ -19,7 +19,7 @@ export type Account = {
   readonly gaps: PauseGap[];
   /** The longest pauses that have ended. */
   ended: TaskPause[];
-  /** Every task whose pause has ended, so that `tasks` does not count it again after a late report. */
+  /** Every task whose pause has ended, so that `tasks` does not count it again. */
   readonly endedTasks: Set<string>;
   /** Whether the account is in the total of incomplete pauses. A late report can reopen it. */
   isCountedIncomplete: boolean;
@@ -65,6 +65,12 @@ export function addGap({ gaps }: Account, gap: PauseGap): void {
 export function addTaskGap(paused: PausedTask, gap: PauseGap): void {
   addGap(paused.account, gap);
   if (paused.gap === undefined || gap !== 'handover') paused.gap = gap;
+}
+
+/** Counts a task whose pause begins. A task that pauses twice in one account is one of its `tasks`. */
+export function openPause(account: Account, task: string): void {
+  if (!account.endedTasks.has(task)) account.tasks++;
+  account.openTasks++;
 }
 
 /** Ends a task's pause at the time until which it has been counted. */

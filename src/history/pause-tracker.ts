@@ -28,6 +28,7 @@ import {
   isIncomplete,
   longestOf,
   newAccount,
+  openPause,
   type PausedTask,
   pauseOf,
   taskPauseOf,
@@ -133,6 +134,7 @@ export class PauseTracker {
         taskKeys(revoking, Number.POSITIVE_INFINITY),
         atMs,
         change.transientAfter?.members.get(memberId),
+        context,
       );
     }
     if (this.#unowned.size === 0) return;
@@ -162,9 +164,9 @@ export class PauseTracker {
   /** Ends the current rebalance, and returns its pause so far. */
   end(endedAtMs: number): { readonly pause: Pause } & LongestPauses {
     // A task that has no owner now has been removed from the topology.
-    for (const { account } of this.#unowned.values()) {
+    for (const { account, task } of this.#unowned.values()) {
       account.openTasks--;
-      account.tasks--;
+      if (!account.endedTasks.has(task)) account.tasks--;
     }
     this.#unowned.clear();
     const account = this.#account();
@@ -269,12 +271,13 @@ export class PauseTracker {
     tasks: readonly string[],
     entry: UnwordedEntry,
     change: GroupChange,
-    { settings }: PauseContext,
+    context: PauseContext,
   ): void {
+    const { settings } = context;
     const { memberId } = member;
     const state = change.transientBefore?.members.get(memberId);
     const stoppedAtMs = lastSignOfLifeMs(member, state, entry, change, settings);
-    this.#revoke(memberId, tasks, stoppedAtMs, state);
+    this.#revoke(memberId, tasks, stoppedAtMs, state, context);
     this.#observe(memberId, state, stoppedAtMs, settings);
     const owner = this.#owners.get(memberId);
     // The load of a group restarts every session, so it hides when an unheard member fell silent.
@@ -282,17 +285,14 @@ export class PauseTracker {
     const isRevoked = change.after?.members.has(memberId) === true && !this.#away.has(memberId);
     for (const task of tasks) {
       if (this.#unowned.has(task)) continue;
-      // A task that moves again before it runs counts towards the rebalance in which it stopped.
-      let paused: PausedTask | undefined = owner?.tasks.get(task);
-      owner?.tasks.delete(task);
+      let paused = owner && this.#takeLastingPause(owner, task, stoppedAtMs);
       if (paused === undefined) {
         const account = this.#account();
         if (this.#unowned.size >= UNOWNED_MAX) {
           addGap(account, 'unobserved');
           continue;
         }
-        account.tasks++;
-        account.openTasks++;
+        openPause(account, task);
         const isEstimate = stoppedAtMs < entry.atMs;
         paused = { account, task, startMs: stoppedAtMs, countedUntilMs: stoppedAtMs, isEstimate };
       }
@@ -304,12 +304,28 @@ export class PauseTracker {
     if (owner?.tasks.size === 0) this.#owners.delete(memberId);
   }
 
+  /**
+   * Returns the pause of a task that moves again before it has run, so that the task counts towards the
+   * rebalance in which it stopped. If the task may have run on this owner, its pause ends instead, at
+   * the last sign that it stood still.
+   */
+  #takeLastingPause(owner: Owner, task: string, stoppedAtMs: number): PausedTask | undefined {
+    const paused = owner.tasks.get(task);
+    if (paused === undefined) return undefined;
+    owner.tasks.delete(task);
+    if (paused.watch.isRestoring || paused.countedUntilMs >= stoppedAtMs) return paused;
+    addTaskGap(paused, 'handover');
+    this.#close(paused);
+    return undefined;
+  }
+
   /** Applies the last report that says anything about tasks which the member is giving up. */
   #revoke(
     memberId: string,
     tasks: readonly string[],
     atMs: number,
     state: MemberTransientState | undefined,
+    context: PauseContext,
   ): void {
     const owner = this.#owners.get(memberId);
     if (owner === undefined || tasks.length === 0 || state?.reportedAtMs === undefined) return;
@@ -317,7 +333,7 @@ export class PauseTracker {
     for (const task of tasks) {
       const watch = owner.tasks.get(task)?.watch;
       if (remaining !== undefined) watch?.report(task, remaining, state.reportedAtMs);
-      watch?.revoke(atMs);
+      watch?.revoke(atMs, context);
     }
   }
 
@@ -335,8 +351,7 @@ export class PauseTracker {
     );
     for (const paused of pauses) {
       const { account, task, startMs } = paused;
-      if (!account.endedTasks.has(task)) account.tasks++;
-      account.openTasks++;
+      openPause(account, task);
       account.progressDueAtMs ??= startMs + PROGRESS_INTERVAL_MS_MIN;
       owner.tasks.set(task, { ...paused, watch: new RestorationWatch(startMs, true) });
     }
@@ -401,6 +416,7 @@ export class PauseTracker {
     const facts = {
       nowMs,
       hasAcknowledged: state.acknowledged,
+      tasksChangedAtMs: state.tasksChangedAtMs,
       heardAtMs: Math.max(owner.heardAtMs, reportedAtMs),
       reportIntervalMs: taskOffsetIntervalMs,
     };

@@ -175,6 +175,98 @@ describe('paused task-seconds', () => {
     expect(await revokeSlowly(group)).to.equal(3 * 5000);
   });
 
+  describe('of a task that may have run on its new owner', () => {
+    /** Returns the start and end of each pause of task 0_3, in seconds since `sinceMs`. */
+    function periodsOf({ entries }: RecordedGroup, sinceMs: number): string[] {
+      const pauses = entries
+        .flatMap(({ events = [] }) => events)
+        .flatMap((event) => ('longestPauses' in event && event.longestPauses) || [])
+        .filter(({ task, startMs, isOpen }) => task === '0_3' && startMs >= sinceMs && !isOpen);
+      const periods = pauses.map(({ startMs, endMs, gap = '' }) =>
+        `${(startMs - sinceMs) / 1000}-${(endMs - sinceMs) / 1000} ${gap}`.trim(),
+      );
+      return [...new Set(periods)].sort();
+    }
+
+    /** orders-2 leaves at 0 s, and orders-1 gets its tasks at 1 s. */
+    async function moved() {
+      const group = await settled();
+      group.harness.settings = { ...group.harness.settings, heartbeatIntervalMs: 1_000 };
+      const sinceMs = group.harness.clock.nowMs();
+      await group.stop(2);
+      await group.run(1);
+      return { group, sinceMs };
+    }
+
+    /** orders-1 leaves, and orders-3 gets all tasks a second later. */
+    async function moveAgain(group: RecordedGroup): Promise<void> {
+      await group.join(3);
+      await group.stop(1);
+      await group.harness.clock.advance(1000);
+      for (let heartbeat = 0; heartbeat < 2; heartbeat++) await group.send(3, {});
+      await group.run(8, { lag: 0 });
+    }
+
+    for (const [what, lag, periods] of [
+      ['no restoration', 0, ['0-1 handover', '2.5-3.5']],
+      ['only the small lag that its warm-up has left', 50, ['0-1 handover', '2.5-3.5']],
+      ['a large lag', 90_000, ['0-3.5']],
+    ] as const)
+      it(`are ${periods.join(' and ')} if it moves again after a report of ${what}`, async () => {
+        const { group, sinceMs } = await moved();
+        const at = (offset: bigint) => [{ subtopologyId: '0', partition: 3, offset }];
+        const taskOffsets = at(END_OFFSET - BigInt(lag));
+        await group.send(1, { taskOffsets, taskEndOffsets: at(END_OFFSET) });
+        await group.harness.clock.advance(1500);
+        await moveAgain(group);
+        expect(periodsOf(group, sinceMs)).to.deep.equal(periods);
+        expect(pausesOf(group).filter((pause) => pause?.openTasks !== 0)).to.deep.equal([]);
+      });
+
+    it('are one if the owner never acknowledged it', async () => {
+      const { group, sinceMs } = await moved();
+      await group.harness.clock.advance(1500);
+      await moveAgain(group);
+      expect(periodsOf(group, sinceMs)).to.deep.equal(['0-3.5']);
+    });
+
+    it('do not include the wait for the acknowledgement of a later assignment', async () => {
+      const { group, sinceMs } = await moved();
+      group.harness.settings = { ...group.harness.settings, ...NO_WARMUPS };
+      await group.join(3);
+      await group.harness.clock.advance(100);
+      // The heartbeat that acknowledges the tasks gets their revocation, which takes 5 s.
+      await group.send(1, {});
+      expect(group.members.get(1)?.assigned.active[0]?.partitions).to.deep.equal([0, 1, 2]);
+      for (let second = 0; second < 5; second++) {
+        await group.harness.clock.advance(1000);
+        await group.send(1, {}, 'all');
+      }
+      for (const n of [1, 3, 3]) await group.send(n, {});
+      await group.run(5);
+      expect(periodsOf(group, sinceMs)).to.deep.equal(['0-1 handover', '6.1-6.1 handover']);
+    });
+
+    it('count it once if both pauses belong to one rebalance', async () => {
+      const group = await settled();
+      await group.join(3);
+      await group.run(20, { lag: 0 });
+      // A silent member keeps the rebalance open.
+      group.members.delete(3);
+      await group.stop(2);
+      await group.run(5, { lag: 0 });
+      await group.join(4);
+      await group.stop(1);
+      await group.run(50, { lag: 0 });
+      const event = group.entries
+        .flatMap(({ events = [] }) => events)
+        .findLast((each) => each.type === 'pauseMeasured');
+      const tasks = event?.longestPauses?.map(({ task }) => task) ?? [];
+      expect(tasks.length).to.be.above(new Set(tasks).size);
+      expect(event?.pause.tasks).to.equal(new Set(tasks).size);
+    });
+  });
+
   describe('of a crashed member', () => {
     /** Returns how long each task counted until it was assigned, and when that was. */
     async function takeOver(group: RecordedGroup) {

@@ -47,6 +47,18 @@ async function fill(app: DirectApplication, members: number): Promise<number> {
   return sinceMs;
 }
 
+async function longestGap(
+  app: DirectApplication,
+  partition: number,
+  since: number,
+  until: number,
+): Promise<Period> {
+  const fields = { topic: app.output, since, until, isolation: 'read_committed' };
+  const gaps = (await app.cluster.client.call('gaps', fields)) as { ms: number; from: number }[];
+  const { ms, from } = gaps[partition] ?? expect.fail('No such partition');
+  return { startMs: from, endMs: from + ms };
+}
+
 /** Finds a partition's longest gap, and then those before and after it. */
 async function longGaps(
   app: DirectApplication,
@@ -55,31 +67,35 @@ async function longGaps(
   until: number,
   longMs: number,
 ): Promise<Period[]> {
-  const fields = { topic: app.output, since, until, isolation: 'read_committed' };
-  const gaps = (await app.cluster.client.call('gaps', fields)) as { ms: number; from: number }[];
-  const { ms, from } = gaps[partition] ?? expect.fail('No such partition');
-  if (ms <= longMs) return [];
+  const gap = await longestGap(app, partition, since, until);
+  if (gap.endMs - gap.startMs <= longMs) return [];
   return [
-    ...(await longGaps(app, partition, since, from, longMs)),
-    { startMs: from, endMs: from + ms },
-    ...(await longGaps(app, partition, from + ms, until, longMs)),
+    ...(await longGaps(app, partition, since, gap.startMs, longMs)),
+    gap,
+    ...(await longGaps(app, partition, gap.endMs, until, longMs)),
   ];
 }
 
-/** Expects the same long pauses in the timeline and in the output, and returns their causes. */
-async function compare(
-  app: DirectApplication,
-  { admin }: Coordinator,
-  sinceMs: number,
-  toleranceMs = LONG_MS,
-) {
-  await app.progresses();
+/** Returns the timeline once all of its pauses have ended. */
+async function finalTimeline(app: DirectApplication, { admin }: Coordinator, sinceMs: number) {
   const url = `http://${admin}/api/timeline?group=${app.id}&from=${sinceMs}`;
   const timeline = await waitForResponse<Timeline>('the end of all pauses', url, ({ rows }) =>
     rows.every(({ parts }) => parts.every(({ accuracy }) => accuracy !== 'open')),
   );
   await saveRecording(app.id, admin, timeline);
   expect(timeline.rows).to.have.length(TASKS);
+  return timeline;
+}
+
+/** Expects the same long pauses in the timeline and in the output, and returns their causes. */
+async function compare(
+  app: DirectApplication,
+  coordinator: Coordinator,
+  sinceMs: number,
+  toleranceMs = LONG_MS,
+) {
+  await app.progresses();
+  const timeline = await finalTimeline(app, coordinator, sinceMs);
   const causes: string[] = [];
   const unmatched: object[] = [];
   for (const [partition, { task, parts }] of timeline.rows.entries()) {
@@ -174,6 +190,64 @@ const DRAIN_TIMEOUT: Scenario = {
     } finally {
       await old.kill();
     }
+  },
+};
+
+const MOVED_TWICE: Scenario = {
+  id: 'returns',
+  title: 'shows no pause that is longer than in the output, for a task that moves twice at once',
+  options: { ...OPTIONS, restoreRate: 0 },
+  async run(app, gateway) {
+    await app.createTopics();
+    await Promise.all([app.start('a'), app.start('b')]);
+    await app.settled(2);
+    await app.feed(TASKS);
+    await app.progresses();
+    const sinceMs = Date.now();
+    const rollout = new Rollout(app, gateway);
+    /** Drains `b`, and undoes the drain as soon as `a` has one of its tasks. */
+    async function moveAndUndo(): Promise<void> {
+      await sleep(LONG_MS);
+      const { members } = await app.settled(2);
+      const { length } = await app.partitionsOf('a');
+      const body = JSON.stringify({ processIds: [rollout.membersOf('b', members)[0]?.processId] });
+      const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+      await (await fetch(rollout.url('drain'), request)).text();
+      await waitFor('the first move', async () => (await app.partitionsOf('a')).length > length, {
+        timeoutMs: 60_000,
+        pause: () => sleep(50),
+      });
+      await rollout.drain(['b'], 'undrain');
+    }
+    await moveAndUndo();
+    await app.group(
+      'the return',
+      ({ members }) => members[0]?.assigned.active.length === TASKS / 2,
+    );
+    await moveAndUndo();
+    // A leave needs no warm-up, so the tasks move again before Headgate has seen them run.
+    await sleep(1_000);
+    await app.close('a');
+    await app.settled(1);
+    await app.progresses();
+
+    const { rows } = await finalTimeline(app, gateway, sinceMs);
+    const tooLong: object[] = [];
+    const pauseCounts: number[] = [];
+    for (const [partition, { task, parts }] of rows.entries()) {
+      const pauses = parts.filter(({ kind, endMs }) => kind === 'pause' && endMs > sinceMs);
+      pauseCounts.push(pauses.length);
+      for (const { startMs, endMs } of pauses) {
+        const gap = await longestGap(app, partition, startMs - LONG_MS, endMs + LONG_MS);
+        const [pauseMs, outputMs] = [endMs - startMs, gap.endMs - gap.startMs];
+        console.log(
+          `      ${app.id} ${task} at ${startMs - sinceMs} ms: ${pauseMs} ms on the timeline, and ${outputMs} ms without output`,
+        );
+        if (pauseMs > outputMs) tooLong.push({ task, pauseMs, outputMs });
+      }
+    }
+    expect(tooLong).to.deep.equal([]);
+    expect(Math.max(...pauseCounts)).to.be.at.least(2);
   },
 };
 
@@ -344,6 +418,9 @@ extendedSuite('the timeline of a real application', () => {
   const cluster = useCluster('4.4.0', '4.4.0');
   describe('whose tasks change owners', () => {
     defineScenarios([ROLLOUT, DRAIN_TIMEOUT, CRASH], () => cluster());
+  });
+  describe('whose drain is undone', () => {
+    defineScenarios([MOVED_TWICE], () => cluster());
   });
   describe('that stops, or outlasts Headgate', () => {
     const inMemory = {
