@@ -50,14 +50,16 @@ function pauseNotes({ restorationMs, openTasks, gaps }: Pause): string[] {
 /**
  * Words a pause for a table cell.
  *
- * @param followsOpenPause Whether tasks of an earlier rebalance had yet to run when this one began.
+ * @param earlierPause Present if tasks of an earlier rebalance had yet to run when this one began.
  */
 export function pauseLabel(
   pause: Pause,
-  followsOpenPause = false,
+  earlierPause?: 'lasting' | 'ended',
 ): { figure: string; notes: string[] } {
-  if (isUninterrupted(pause) && followsOpenPause && !pause.isStart)
-    return { figure: 'Still paused', notes: ['counted in an earlier rebalance'] };
+  if (isUninterrupted(pause) && earlierPause !== undefined && !pause.isStart)
+    return earlierPause === 'lasting'
+      ? { figure: 'Still paused', notes: ['counted in an earlier rebalance'] }
+      : { figure: 'No further pause', notes: ['tasks were paused by an earlier rebalance'] };
   if (isUninterrupted(pause))
     return pause.isStart
       ? { figure: '–', notes: ['no task was running'] }

@@ -131,8 +131,29 @@ describe('console views', () => {
     await group.send(1, { taskOffsets: at(90_000n), taskEndOffsets: at(100_000n) });
     await group.run(5, { lag: 0 });
     await joinAndLeave(4);
-    expect((await figures()).slice(-2)).to.deep.equal(['Still paused', 'None']);
+    expect((await figures()).slice(-2)).to.deep.equal(['No further pause', 'None']);
+    expect((await history.rebalances('g')).rebalances.at(-2)?.pauseLabel?.notes).to.deep.equal([
+      'tasks were paused by an earlier rebalance',
+    ]);
     history.close();
+  });
+
+  it('does not date a pause by the time at which its end was noticed', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 3 });
+    group.followReports();
+    await group.join(1);
+    await group.join(2);
+    await group.run(20, { lag: 0 });
+    // The tasks of the silent member run from 46 s on, and are seen running 2 s later.
+    group.members.delete(2);
+    await group.run(46, { lag: 0 });
+    await group.join(3);
+    await group.stop(3);
+    await group.run(10, { lag: 0 });
+    const history = new HistoryViews(dependenciesOf(group), requestSlicer);
+    const { rebalances } = await history.rebalances('g');
+    history.close();
+    expect(rebalances.at(-1)?.pauseLabel).to.deep.equal({ figure: 'None', notes: [] });
   });
 
   for (const [waitS, restores, figure] of [

@@ -12,14 +12,17 @@ export function* withPauseLabels(
   timeline: readonly Rebalance[],
   entries: readonly UnwordedEntry[],
 ): Work<RebalancesResponse['rebalances']> {
-  const measuredAtMsByStart = new Map<number, number>();
+  const endMsByStart = new Map<number, number>();
   const longestMsByStart = new Map<number, number>();
   for (const { events = [], atMs } of entries) {
     for (const event of events) {
       if (!('of' in event) || !event.of) continue;
       const [longest] = event.longestPauses ?? [];
       if (longest) longestMsByStart.set(event.of.startedAtMs, longest.endMs - longest.startMs);
-      if (event.type === 'pauseMeasured') measuredAtMsByStart.set(event.of.startedAtMs, atMs);
+      if (event.type !== 'pauseMeasured') continue;
+      // The entry is written seconds after the end. Only those of earlier releases lack the list.
+      const endsMs = event.longestPauses?.map(({ endMs }) => endMs) ?? [atMs];
+      endMsByStart.set(event.of.startedAtMs, Math.max(...endsMs));
     }
     yield;
   }
@@ -27,10 +30,11 @@ export function* withPauseLabels(
   return yield* mapInSteps(timeline, (rebalance) => {
     const { pause, startedAtMs, durationMs } = rebalance;
     if (pause === undefined) return rebalance;
-    const label = pauseLabel(pause, startedAtMs < pausedUntilMs);
+    const earlierPause = pausedUntilMs === Infinity ? 'lasting' : 'ended';
+    const label = pauseLabel(pause, startedAtMs < pausedUntilMs ? earlierPause : undefined);
     // The end of a pause can be noticed late, but no task stood still for longer than all together.
     const endMs = Math.min(
-      measuredAtMsByStart.get(startedAtMs) ?? 0,
+      endMsByStart.get(startedAtMs) ?? 0,
       startedAtMs + durationMs + pause.taskMs,
     );
     if (!hasOnlyHandovers(pause, longestMsByStart.get(startedAtMs)))
