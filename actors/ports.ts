@@ -245,6 +245,8 @@ export type DecisionCause =
   | 'tasks resumed'
   /** No decision: the history records the progress of a pause that still lasts. */
   | 'tasks paused'
+  /** No decision: Headgate is stopping, and the group's tasks have run until now. */
+  | 'coordinator stopped'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'
   | 'rebalance'

@@ -209,6 +209,8 @@ export type JournalEvent =
     }
   | { readonly type: 'rebalanceStarted' }
   | ({ readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance } & LongestPauses)
+  /** `loadedAtMs` is when the instance that stops had loaded the group, unless it created the group. */
+  | { readonly type: 'coordinatorStopped'; readonly loadedAtMs?: number }
   /** A pause still lasts. The event has its figure so far, which then survives a restart of Headgate. */
   | ({
       readonly type: 'pauseContinued';

@@ -85,6 +85,11 @@ export class PauseTracker {
     return this.#owners.size > 0 || this.#adoption.hasReports;
   }
 
+  /** Whether a task is paused, or may be. */
+  get hasOpenPauses(): boolean {
+    return this.#unowned.size > 0 || this.awaitsReports;
+  }
+
   /** Notes that a member has reported the restoration of an active task. */
   reported(memberId: string, atMs: number): void {
     this.#adoption.reported(memberId, atMs);

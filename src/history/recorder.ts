@@ -9,7 +9,9 @@ import type {
   UnwordedEntry,
 } from '../../actors/ports.ts';
 import type { JournalEvent, TaskPause } from '../../machines/explain/events.ts';
+import { NOTE } from '../../machines/model/line-facts.ts';
 import type { Member } from '../../machines/model/member.ts';
+import { isClosedByClient } from '../../machines/model/presence.ts';
 import type { MemberTransientState } from '../../machines/model/transient-state.ts';
 import type { Work } from '../lib/time-slicer.ts';
 import { listedTasks, stillPausedText } from './entry-text.ts';
@@ -32,6 +34,10 @@ export type LiveGroups = {
 
 /** Shorter than the interval at which a restoring member reports. */
 const POLL_INTERVAL_MS = 500;
+/** Half of the journal's write buffer, because a dropped entry would hide its group's earlier times. */
+const STOPPED_GROUPS_MAX = 5_000;
+/** A member that has been silent for more heartbeat intervals than this may have stopped. */
+const SILENT_INTERVALS_MAX = 2;
 
 type Dependencies = {
   readonly journal: { write(entry: UnwordedEntry): void };
@@ -68,6 +74,30 @@ export class HistoryRecorder implements JournalPort {
   /** Lets pauses include restoration. Call this before the first entry. */
   follow(live: LiveGroups): void {
     this.#live = live;
+  }
+
+  /**
+   * Records that Headgate is stopping, in each group whose tasks all run. A timeline shows the time
+   * from a group's last entry until its next load as unknown, and a stable group writes no other
+   * entry for days. Call this while members are still served.
+   */
+  recordStop(): void {
+    const live = this.#live;
+    if (live === undefined) return;
+    let groups = 0;
+    for (const groupId of new Set([...this.#groups.keys(), ...this.#loadedAtMs.keys()])) {
+      const view = live.view(groupId);
+      if (view === undefined || !this.#runsAllTasks(view, live)) continue;
+      if (++groups > STOPPED_GROUPS_MAX) return;
+      const loadedAtMs = this.#loadedAtMs.get(groupId);
+      this.write({
+        ...this.#headerOf(view, live.clock.nowMs()),
+        cause: 'coordinator stopped',
+        because: ['The Headgate instance that coordinated the group was stopped'],
+        lines: [NOTE],
+        events: [{ type: 'coordinatorStopped', ...(loadedAtMs !== undefined && { loadedAtMs }) }],
+      });
+    }
   }
 
   close(): void {
@@ -162,6 +192,27 @@ export class HistoryRecorder implements JournalPort {
     return history;
   }
 
+  #runsAllTasks({ group, transient }: GroupView, live: LiveGroups): boolean {
+    const { groupId, members } = group;
+    if (members.size === 0 || this.#groups.get(groupId)?.pauses.hasOpenPauses) return false;
+    const { heartbeatIntervalMs } = this.#dependencies.settings.group(groupId);
+    for (const { memberId } of members.values()) {
+      const silenceMs = live.silenceMs(groupId, memberId) ?? Number.POSITIVE_INFINITY;
+      if (silenceMs > SILENT_INTERVALS_MAX * heartbeatIntervalMs) return false;
+      // A load restarts every session, so it hides the silence of a member that has not been heard since.
+      const state = transient.members.get(memberId);
+      if (state?.heartbeatVersion === undefined || isClosedByClient(state)) return false;
+    }
+    return true;
+  }
+
+  /** A new entry repeats the state of the latest one, because the live group can be ahead of it. */
+  #headerOf({ group }: GroupView, atMs: number) {
+    const { groupId } = group;
+    const { groupEpoch, assignmentEpoch, state } = this.#groups.get(groupId)?.latest ?? group;
+    return { groupId, atMs, groupEpoch, assignmentEpoch, state, memberId: null };
+  }
+
   #schedulePoll(): void {
     const live = this.#live;
     if (live === undefined || this.#restoring.size === 0) return;
@@ -194,9 +245,7 @@ export class HistoryRecorder implements JournalPort {
       context.settings,
     );
     if (!pauses.awaitsReports) this.#restoring.delete(groupId);
-    // A new entry repeats the state of the latest one, because the live group can be ahead of it.
-    const { groupEpoch, assignmentEpoch, state } = history.latest ?? view.group;
-    const header = { groupId, atMs, groupEpoch, assignmentEpoch, state, memberId: null };
+    const header = this.#headerOf(view, atMs);
     for (const each of pauses.takeProgress(atMs)) {
       const tasks = (each.longestPauses ?? [])
         .filter(({ isOpen }) => isOpen)

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
+import type { Timeline } from '../../src/history/timeline/types.ts';
 import {
   expectAccessible,
   expectAccessibleAtBothWidths,
@@ -47,7 +48,7 @@ describe('console timeline', () => {
     await expectCount(details(), 0);
   });
 
-  it('gives a figure for the brief pauses of a drain', async () => {
+  it('gives a figure for the brief pauses of a drain, and knows the time until a stop', async () => {
     const group = await server.group('orders').grow('alpha', 'beta');
     await page.request.post(server.url('/../groups/orders/drain'), {
       data: { processIds: ['process-beta'] },
@@ -58,6 +59,13 @@ describe('console timeline', () => {
       .getByLabel('Pauses')
       .getByText(/^6 tasks paused briefly, the longest for at least \d+ ms\. Cause: .*drain/)
       .waitFor();
+
+    const stoppedAtMs = Date.now();
+    await server.stop();
+    await server.restart();
+    const response = await page.request.get(server.url('/../api/timeline?group=orders'));
+    const [row]: Timeline['rows'] = (await response.json()).rows;
+    expect(row?.parts.find(({ kind }) => kind === 'unknown')?.startMs).to.be.at.least(stoppedAtMs);
   });
 
   it('is linked from a rebalance, which shows its unfinished drain', async () => {

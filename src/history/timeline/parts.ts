@@ -51,14 +51,15 @@ export function* partsOf(
     endMs,
     reasons: [reason],
   });
-  const beforeLoad = survey.beforeLoad(task);
   const unknowns = [
     unknown(period.startMs, sinceMs, UNKNOWN.before),
     unknown(Math.max(period.startMs, sinceMs), crowdedUntilMs, UNKNOWN.crowded),
     ...[...shown(survey.holes), ...spans.filter(({ kind }) => kind === 'unknown')].map(
       ({ startMs, endMs }) => unknown(startMs, endMs, UNKNOWN.lost),
     ),
-    ...(beforeLoad ? [unknown(beforeLoad.startMs, beforeLoad.endMs, UNKNOWN.unloaded)] : []),
+    ...shown(survey.beforeLoads(task)).map(({ startMs, endMs }) =>
+      unknown(startMs, endMs, UNKNOWN.unloaded),
+    ),
     ...stops
       .filter(
         (stop) =>

@@ -55,8 +55,8 @@ export type Survey = TimelineSource & {
   readonly marks: readonly TimelineMark[];
   /** The temporary leaves of static members, by member id. */
   readonly absences: ReadonlyMap<string | null, readonly Absence[]>;
-  /** Returns the time before the group's load in which the journal cannot tell whether a task ran. */
-  beforeLoad(task: string): Period | undefined;
+  /** Returns the time before each known load of the group in which the journal cannot tell whether a task ran. */
+  beforeLoads(task: string): readonly Period[];
   processOf(member: MemberRef): string;
   /** Replaces the names of threads in a sentence with those of their processes. */
   withProcessNames(text: string): string;
@@ -64,6 +64,9 @@ export type Survey = TimelineSource & {
 
 /** `rejoin` is absent unless the member returned under the same id. */
 type Absence = { readonly leave: JournalEntry; rejoin?: JournalEntry };
+
+/** The time from a group's last entry until its load, with the progress of the pauses that were open. */
+type Downtime = Period & { readonly openUntilMs: ReadonlyMap<string, number> };
 
 const LOAD_TEXT = 'Headgate loaded the group after a restart or failover';
 /** The name of a thread ends with its number, and then with a suffix if names collide. */
@@ -84,8 +87,9 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const holes: Period[] = [];
   const absences = new Map<string | null, Absence[]>();
   const marks: MemberMark[] = [];
-  const lastBeforeLoad = entries.findLast(({ atMs }) => atMs <= (loadedAtMs ?? -1));
-  let openAtLoad: ReadonlyMap<string, number> | undefined;
+  const loadsMs = loadTimes(entries, loadedAtMs);
+  const downtimes: Downtime[] = [];
+  let nextLoad = 0;
   for (const [index, entry] of entries.entries()) {
     let formerEpoch = entry.groupEpoch;
     for (const event of entry.events ?? []) {
@@ -93,7 +97,14 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
       if (event.type === 'memberRemoved') identities.set(event.member.memberId, event.member);
       measured.read(event);
     }
-    if (entry === lastBeforeLoad) openAtLoad = measured.openUntilMs();
+    const nextMs = entries[index + 1]?.atMs ?? Number.POSITIVE_INFINITY;
+    for (
+      let endMs = loadsMs[nextLoad];
+      endMs !== undefined && endMs < nextMs;
+      endMs = loadsMs[++nextLoad]
+    )
+      if (endMs >= entry.atMs)
+        downtimes.push({ startMs: entry.atMs, endMs, openUntilMs: measured.openUntilMs() });
     const previous = entries[index - 1] ?? entry;
     if (formerEpoch > previous.groupEpoch)
       holes.push({ startMs: previous.atMs, endMs: entry.atMs });
@@ -105,9 +116,9 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     yield;
   }
   for (const pause of source.unrecorded) yield measured.add(pause);
-  if (loadedAtMs !== undefined) {
-    const mark = { atMs: loadedAtMs, kind: 'load', memberId: null, text: LOAD_TEXT } as const;
-    marks.splice(marks.findLastIndex(({ atMs }) => atMs <= loadedAtMs) + 1, 0, mark);
+  for (const loadMs of loadsMs) {
+    const mark = { atMs: loadMs, kind: 'load', memberId: null, text: LOAD_TEXT } as const;
+    yield void marks.splice(marks.findLastIndex(({ atMs }) => atMs <= loadMs) + 1, 0, mark);
   }
   const names = new ProcessNames();
   const processIds = new Map<string, string>();
@@ -124,10 +135,11 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     absences,
     pauses: measured.byTask,
     marks: mergeMarks(marks, identities),
-    beforeLoad(task) {
-      if (lastBeforeLoad === undefined || loadedAtMs === undefined) return undefined;
-      return { startMs: openAtLoad?.get(task) ?? lastBeforeLoad.atMs, endMs: loadedAtMs };
-    },
+    beforeLoads: (task) =>
+      downtimes.map(({ startMs, endMs, openUntilMs }) => ({
+        startMs: openUntilMs.get(task) ?? startMs,
+        endMs,
+      })),
     withProcessNames: (text) =>
       text.replace(THREAD_NAME, (name) => {
         const processId = processIds.get(name);
@@ -142,6 +154,16 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
       return member === undefined ? name : names.nameOf(member.processId);
     },
   };
+}
+
+/** Returns the latest load and those that orderly stops have recorded, oldest first. */
+function loadTimes(entries: readonly JournalEntry[], latestMs: number | undefined): number[] {
+  const recordedMs = entries.map(
+    ({ events }) => events?.find((event) => event.type === 'coordinatorStopped')?.loadedAtMs,
+  );
+  return [...new Set([...recordedMs, latestMs])]
+    .filter((atMs) => atMs !== undefined)
+    .sort((a, b) => a - b);
 }
 
 export function overlaps(a: Period, b: Period): boolean {

@@ -174,6 +174,65 @@ describe('the timeline of a group', () => {
     ]);
   });
 
+  describe('after an orderly stop of Headgate', () => {
+    async function restart(group: RecordedGroup): Promise<void> {
+      group.recorder.recordStop();
+      await group.reload(18);
+    }
+
+    it('shows only the downtime of each restart as unknown', async () => {
+      const { group, from } = await settled();
+      for (const seconds of [420, 60]) {
+        await group.run(seconds);
+        await restart(group);
+      }
+      await group.run(10);
+      const timeline = await timelineOf(group, `from=${from}`);
+      expect(rowOf(timeline)).to.deep.equal([
+        '0-420 active orders-2',
+        '420-438 unknown',
+        '438-498 active orders-2',
+        '498-516 unknown',
+        '516-526 active orders-2',
+      ]);
+      expect(timeline.marks.map(({ kind, atMs }) => [kind, atMs - from])).to.deep.equal([
+        ['load', 438_000],
+        ['load', 516_000],
+      ]);
+    });
+
+    it('still shows the time before an earlier crash as unknown', async () => {
+      const { group, from } = await settled();
+      await group.run(30);
+      await group.reload(5);
+      await group.run(30);
+      await restart(group);
+      expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
+        '0-35 unknown',
+        '35-65 active orders-2',
+        '65-83 unknown',
+      ]);
+    });
+
+    it('does not show the task of a silent owner as running until the stop', async () => {
+      const { group, from } = await settled();
+      group.members.delete(2);
+      await group.run(20);
+      await restart(group);
+      expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal(['0-38 unknown']);
+    });
+
+    it('does not show a restoration that the journal lacks as running', async () => {
+      const { group, from } = await settled();
+      await group.run(100);
+      await restore(group, 5, [0]);
+      await restart(group);
+      expect(rowOf(await timelineOf(group, `from=${from}`), '0_0')).to.deep.equal([
+        '0-123 unknown',
+      ]);
+    });
+  });
+
   it('gives the threads of a crashed process one cause', async () => {
     const { group } = await settled();
     for (const n of [3, 4]) {
