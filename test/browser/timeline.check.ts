@@ -13,6 +13,8 @@ import {
 } from './browser.ts';
 import { COUNT_TOPOLOGY, withServer } from './console-server.ts';
 
+const DAY_MS = 86_400_000;
+
 describe('console timeline', () => {
   let page: Page;
   const server = withServer();
@@ -44,6 +46,21 @@ describe('console timeline', () => {
     await page.reload();
     await see(details(), reason);
     await expectAccessibleAtBothWidths(page, 'timeline');
+    await link(page, '1 h').click();
+    await page.locator('a[aria-current=true]', { hasText: '1 h' }).waitFor();
+    await see(details(), reason);
+
+    // The present period has moved on, as if the link were opened a day later.
+    const startMs = Number(/part=pause-(\d+)/.exec(page.url())?.[1]);
+    await page.route(/api\/timeline\?(?!.*\bto=)/, async (route) => {
+      const timeline: Timeline = await (await route.fetch()).json();
+      const rows = timeline.rows.map(({ task }) => ({ task, parts: [] }));
+      const period = { startMs: startMs + DAY_MS, endMs: startMs + DAY_MS + 3_600_000 };
+      await route.fulfill({ json: { ...timeline, ...period, rows } });
+    });
+    await page.reload();
+    await see(details(), reason);
+    expect(page.url()).to.include(`to=${startMs + 1_800_000}`);
     await page.keyboard.press('Escape');
     await expectCount(details(), 0);
   });
@@ -114,5 +131,7 @@ describe('console timeline', () => {
     await page.goto(server.url('/#/groups/orders/timeline?from=1&to=2'));
     await see(page, 'The journal has no entries for this period');
     await expectCount(page.getByLabel('Tasks over time'), 0);
+    await page.goto(server.url('/#/groups/orders/timeline?task=0_0&part=pause-9999999999999'));
+    await see(page, 'The selected part of task 0_0 is not on this timeline');
   });
 });

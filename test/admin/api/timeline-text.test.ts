@@ -4,14 +4,15 @@ import { noPauseText, rangeText } from '../../../src/console/views/timeline/part
 import type { TimelinePart } from '../../../src/history/timeline/types.ts';
 
 describe('the summary of a timeline', () => {
+  const pause = (endMs: number, accuracy: TimelinePart['accuracy']): TimelinePart => ({
+    kind: 'pause',
+    startMs: 0,
+    endMs,
+    accuracy,
+    reasons: [],
+  });
+
   it('qualifies a range of pauses once', () => {
-    const pause = (endMs: number, accuracy: TimelinePart['accuracy']): TimelinePart => ({
-      kind: 'pause',
-      startMs: 0,
-      endMs,
-      accuracy,
-      reasons: [],
-    });
     expect([
       rangeText([pause(1_500, 'lowerBound'), pause(1_400, 'lowerBound')]),
       rangeText([pause(1_500, 'estimate'), pause(1_400, 'estimate')]),
@@ -27,17 +28,40 @@ describe('the summary of a timeline', () => {
     ]);
   });
 
+  it('gives equal figures once, and no upper end to a range with a lower bound', () => {
+    expect([
+      rangeText([pause(10_200, 'estimate'), pause(10_100, 'lowerBound')]),
+      rangeText([pause(10_200, 'open'), pause(10_100, 'estimate')]),
+      rangeText([pause(10_200, undefined), pause(10_100, 'estimate')]),
+      rangeText([pause(12_000, 'estimate'), pause(5_000, 'incomplete')]),
+      rangeText([pause(12_000, 'estimate'), pause(7_000, 'open'), pause(5_000, 'estimate')]),
+      rangeText([pause(12_000, undefined), pause(5_000, undefined)]),
+    ]).to.deep.equal([
+      'at least 10 s',
+      'at least 10 s',
+      'about 10 s',
+      'at least 5.0 s to 12 s',
+      'about 5.0 s to at least 12 s',
+      '5.0 s to 12 s',
+    ]);
+  });
+
   it('does not deny a pause below a headline that names one', () => {
     const text = (verdict: GroupVerdict, ...kinds: Finding['kind'][]): string =>
-      noPauseText({
-        verdict,
-        diagnosis: {
-          severity: 'info',
-          headline: '',
-          findings: kinds.map((kind) => ({ kind }) as Finding),
+      noPauseText(
+        {
+          verdict,
+          diagnosis: {
+            severity: 'info',
+            headline: '',
+            findings: kinds.map((kind) => ({ kind }) as Finding),
+          },
         },
-      });
-    expect(text('Healthy')).to.match(/^Headgate measured no change of owner or restoration/);
+        { startMs: new Date(2020, 0, 2, 9).getTime(), endMs: new Date(2020, 0, 2, 10).getTime() },
+      );
+    expect(text('Healthy'))
+      .to.match(/^Headgate measured no change of owner or restoration/)
+      .and.include('between 2 Jan 09:00:00 and 2 Jan 10:00:00.');
     for (const each of [text('Stalled'), text('Stopped'), text('Waiting', 'restoringTask')])
       expect(each).to.match(/^The timeline has not measured the problem/);
   });

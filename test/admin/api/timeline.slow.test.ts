@@ -443,6 +443,12 @@ describe('the timeline of a group', () => {
         .length;
     expect([await pausedOn(10), await pausedOn(11)]).to.deep.equal([50, 0]);
     expect(await pageOf(99)).to.deep.equal(await pageOf(20));
+    const tasksWith = async (task: string) =>
+      (await timelineOf(group, `from=${from}&task=${task}`)).rows.map((row) => row.task);
+    const first = await tasksWith('0_777');
+    expect(first).to.have.length(50);
+    expect(await tasksWith('0_1')).to.deep.equal([...first, '0_1']);
+    expect(await tasksWith('7_7')).to.deep.equal(first);
   });
 
   it('bounds the row of a task that keeps moving', async () => {

@@ -11,7 +11,7 @@ import {
 import type { Period, Timeline, TimelineRow } from '../../../history/timeline/types.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { HttpError } from '../../http-error.ts';
-import { integer, type Parameter, type QueryValues, withDefault } from '../../parameters.ts';
+import { integer, type Parameter, type QueryValues, text, withDefault } from '../../parameters.ts';
 import { sortNaturally } from './members.ts';
 
 /** The console's pager has the same size. */
@@ -35,6 +35,7 @@ export const TIMELINE_QUERY = {
   minutes: count('The length of the period, unless `from` is given', 15),
   rebalance: time('The `startedAtMs` of a rebalance, whose period replaces the other parameters'),
   page: count(`The page of ${PAGE_SIZE} tasks`, 1),
+  task: text('A task whose row is added if it is on another page'),
 };
 
 export type TimelineQuery = QueryValues<typeof TIMELINE_QUERY>;
@@ -51,8 +52,10 @@ export function* timelineView(source: TimelineSource, query: TimelineQuery): Wor
   const tasks = yield* rankTasks(survey, period);
   if (tasks.length === 0) return { ...empty, notice: 'The journal shows no task of this group.' };
   const first = (Math.min(query.page, Math.ceil(tasks.length / PAGE_SIZE)) - 1) * PAGE_SIZE;
+  const shown = new Set(tasks.slice(first, first + PAGE_SIZE));
+  if (query.task !== undefined && tasks.includes(query.task)) shown.add(query.task);
   const rows: TimelineRow[] = [];
-  for (const [task, spans] of yield* replayOwnership(survey, tasks.slice(first, first + PAGE_SIZE)))
+  for (const [task, spans] of yield* replayOwnership(survey, [...shown]))
     rows.push({ task, parts: yield* partsOf(task, spans, survey, period) });
   const marks = survey.marks.filter(({ atMs }) => atMs >= period.startMs && atMs <= period.endMs);
   return {

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { useRef } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Timeline, TimelinePart } from '../../../history/timeline/types.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
@@ -22,6 +22,7 @@ import {
   MARK_SYMBOLS,
   noPauseText,
   rangeText,
+  startMsOf,
   titleOf,
 } from './part-text.ts';
 import { TimelineChart } from './timeline-chart.tsx';
@@ -36,27 +37,40 @@ const KEYS = {
   'active fades': 'Start not observed',
   unknown: 'Unknown',
 };
+const DEFAULT_MINUTES = '15';
 const CAUSES_MAX = 5;
 
 export function TimelineView({ group }: ViewProps): JSX.Element {
   const { groupId } = group;
   const { from, to, minutes, rebalance, page, task = '', part = '' } = useRoute().parameters;
-  const resource = useResource('timeline', { group: groupId, from, to, minutes, rebalance, page });
-  const selected = findPart(
-    resource.data?.rows.find((row) => row.task === task)?.parts ?? [],
-    part,
-  );
+  // Only a selected task that the page lacks is requested, because a new request empties the chart.
+  const [addedTask, setAddedTask] = useState<string>();
+  const query = { from, to, minutes, rebalance, page, task: task && addedTask };
+  const resource = useResource('timeline', { group: groupId, ...query });
+  const { data } = resource;
+  const row = data?.rows.find((each) => each.task === task);
+  const selected = findPart(row?.parts ?? [], part);
+  const isMissing = data !== undefined && task !== '' && part !== '' && selected === undefined;
+  // A period that ends at the present moves on, so it is fixed around a selection that it has passed.
+  const isPassed = isMissing && !(from || to || rebalance) && startMsOf(part) < data.startMs;
+  const isOnOtherPage =
+    isMissing && !row && data.rows.length < data.taskCount && addedTask !== task;
+  useEffect(() => {
+    if (isPassed)
+      setParameters({ to: startMsOf(part) + (Number(minutes ?? DEFAULT_MINUTES) * 60_000) / 2 });
+    else if (isOnOtherPage) setAddedTask(task);
+  }, [isPassed, isOnOtherPage, task, part, minutes]);
   // The pager stays while a page loads, so that it keeps the focus.
   const taskCount = useRef(0);
   taskCount.current = resource.data?.taskCount ?? taskCount.current;
   const pager = usePage('page', taskCount.current);
-  const current = from ?? to ?? rebalance ?? minutes ?? '15';
+  const current = from ?? to ?? rebalance ?? minutes ?? DEFAULT_MINUTES;
   const periods = (
     <nav class="segments" aria-label="Period">
       {Object.entries(PERIODS).map(([value, label]) => (
         <a
           key={value}
-          href={groupHref(groupId, 'timeline', { minutes: value })}
+          href={groupHref(groupId, 'timeline', { minutes: value, ...(selected && { task, part }) })}
           aria-current={value === current}
         >
           {label}
@@ -74,6 +88,11 @@ export function TimelineView({ group }: ViewProps): JSX.Element {
             ) : (
               <>
                 <Causes timeline={timeline} group={group} />
+                {isMissing && !isPassed && !isOnOtherPage && (
+                  <p class="causes muted">
+                    <Text>{`The selected part of task ${task} is not on this timeline.`}</Text>
+                  </p>
+                )}
                 <TimelineChart timeline={timeline} selected={selected} />
               </>
             )
@@ -102,10 +121,8 @@ function byCause(
 }
 
 /** Sums up the pauses of the page. */
-function Causes({
-  timeline: { rows, taskCount },
-  group,
-}: ViewProps & { readonly timeline: Timeline }): JSX.Element {
+function Causes({ timeline, group }: ViewProps & { readonly timeline: Timeline }): JSX.Element {
+  const { rows, taskCount } = timeline;
   const isPartial = rows.some(({ parts }) =>
     parts.some(({ kind, accuracy }) => kind === 'unknown' || accuracy === 'incomplete'),
   );
@@ -116,7 +133,7 @@ function Causes({
       {rows.length < taskCount && (
         <p class="muted">The tasks with the longest pauses come first. On this page:</p>
       )}
-      {causes.size === 0 && <p>{noPauseText(group)}</p>}
+      {causes.size === 0 && <p>{noPauseText(group, timeline)}</p>}
       {[...causes].slice(0, CAUSES_MAX).map(([cause, parts]) => {
         const tasks = [...new Set(parts.map(({ task }) => task))].sort(compareNaturally);
         return (
