@@ -116,10 +116,13 @@ describe('console views', () => {
     });
     await open('rebalances');
     await see(rows(page, 'Rebalances'), 'Epochs 1006–1014');
-    const overflowPx = await page
-      .getByRole('region', { name: 'Rebalances', exact: true })
-      .evaluate((area) => area.scrollWidth - area.clientWidth);
-    expect(overflowPx).to.equal(0);
+    for (const width of [1360, 1280, 1100, 900, 720]) {
+      await page.setViewportSize({ width, height: 800 });
+      const overflowPx = await page
+        .getByRole('region', { name: 'Rebalances', exact: true })
+        .evaluate((area) => area.scrollWidth - area.clientWidth);
+      expect(overflowPx, `at ${width} px`).to.equal(0);
+    }
     await page.unrouteAll({ behavior: 'ignoreErrors' });
   });
 
