@@ -245,6 +245,8 @@ export type DecisionCause =
   | 'tasks resumed'
   /** No decision: the history records the progress of a pause that still lasts. */
   | 'tasks paused'
+  /** No decision: the history has seen a wait of a rebalance begin, end or change. */
+  | 'waits changed'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'
   | 'rebalance'

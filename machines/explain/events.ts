@@ -5,7 +5,9 @@
 
 import type { GroupEvent } from '../charts/group-machine.ts';
 import type { GroupState } from '../model/group.ts';
+import type { HoldReason } from '../model/handover.ts';
 import type { MigrationPhase } from '../model/migration.ts';
+import type { WarmupStatus } from '../model/refinement.ts';
 import type { Role } from '../model/tasks.ts';
 
 /** A member id with its display name at the time of the event. */
@@ -147,6 +149,39 @@ export type Rebalance = {
   readonly pause?: Pause;
 };
 
+/** `src/history/wait-text.ts` words each reason. */
+export type WaitReason =
+  | 'initialDelay'
+  | 'interval'
+  | 'drainingReceiver'
+  | 'target'
+  | 'assignorFailed'
+  | 'members'
+  | 'plan'
+  | 'disconnected'
+  | 'silent'
+  | 'away'
+  | 'drained'
+  | 'revocation'
+  | 'overdue'
+  | 'release'
+  | 'heartbeat'
+  | 'keptStandby'
+  | Exclude<WarmupStatus, 'standby'>
+  | HoldReason;
+
+/** All that waits for one reason. Its size does not depend on the group's. */
+export type Wait = {
+  readonly reason: WaitReason;
+  /** Up to two members, or a process, that are waited for. For `release`, the members that wait. */
+  readonly names?: readonly string[];
+  /** How many further members there are. */
+  readonly others?: number;
+  readonly tasks?: number;
+  /** For `transactionOpen`, a clause that can follow "because". */
+  readonly cause?: string;
+};
+
 export type JournalEvent =
   | { readonly type: 'memberJoined'; readonly member: MemberIdentity }
   | {
@@ -208,6 +243,15 @@ export type JournalEvent =
       readonly to: MigrationPhase;
     }
   | { readonly type: 'rebalanceStarted' }
+  /**
+   * What a rebalance waits for from this entry on, causes first. A bare reason stands for the wait that the
+   * previous event had for it. `isSampled` means that not every later change is recorded.
+   */
+  | {
+      readonly type: 'waitsChanged';
+      readonly waits: readonly (Wait | WaitReason)[];
+      readonly isSampled?: true;
+    }
   | ({ readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance } & LongestPauses)
   /** A pause still lasts. The event has its figure so far, which then survives a restart of Headgate. */
   | ({

@@ -4,7 +4,7 @@ import type { Hold } from '../model/handover.ts';
 
 /** Returns why a hold applies, as a clause that can follow "because". */
 export function describeHold(
-  { reason, memberId = '', transaction }: Hold,
+  { reason, memberId = '', transaction }: Pick<Hold, 'reason' | 'memberId' | 'transaction'>,
   nameOf: (memberId: string) => string = (id) => id,
 ): string {
   const member = nameOf(memberId);

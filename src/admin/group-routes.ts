@@ -9,6 +9,7 @@ import {
   readAfterCursor,
 } from '../history/journal-cursor.ts';
 import { filterJournal } from '../history/search.ts';
+import { withWaits } from '../history/step-waits.ts';
 import { mapInSteps, requestSlicer } from '../lib/time-slicer.ts';
 import { VERSION } from '../lib/version.ts';
 import { joinChunks, serializeGroupProblem } from '../problem/write-problem-file.ts';
@@ -16,7 +17,7 @@ import { jsonInSlices } from './api/serialize.ts';
 import type { AdminDependencies } from './dependencies.ts';
 import { handoverView } from './dependencies.ts';
 import { HttpError } from './http-error.ts';
-import { GROUPS_LIMIT, limit, parsed, text } from './parameters.ts';
+import { choice, GROUPS_LIMIT, limit, parsed, text } from './parameters.ts';
 import {
   defineRoute,
   GROUP_ERRORS,
@@ -31,6 +32,9 @@ import { type GroupsResponse, type JournalResponse, stateView, summaryView } fro
 
 /** The number of recent entries that a journal search examines. */
 const JOURNAL_SEARCHED_MAX = 10_000;
+
+/** How many further entries are read to find the waits of the first. */
+const WAITS_CONTEXT = 1_000;
 
 const SEARCH_ERRORS = {
   503: `A shard is not available, or the search took more than ${SEARCH_TIMEOUT_MS} ms`,
@@ -53,6 +57,7 @@ const JOURNAL_QUERY = {
     parseCursor,
   ),
   limit: limit(100, 1_000),
+  include: choice('Adds to each entry what the group waited for after it', ['waits']),
 };
 
 export const groupRoutes: readonly Route[] = [
@@ -164,14 +169,25 @@ async function readJournal(
       ? await journal.read(groupId, { limit: JOURNAL_SEARCHED_MAX })
       : [];
   const group = coordinator.view(groupId)?.group;
-  const filtered = await requestSlicer.run(filterJournal(entries, filter, group, context), signal);
+  const pruned = await journal.pruned(groupId);
+  const steps =
+    query.include === undefined || entries.length === 0
+      ? entries
+      : await requestSlicer.run(
+          withWaits(
+            entries,
+            await journal.read(groupId, { limit: entries.length + WAITS_CONTEXT }),
+            pruned?.latestAtMs ?? null,
+          ),
+          signal,
+        );
+  const filtered = await requestSlicer.run(filterJournal(steps, filter, group, context), signal);
   const newestFirst = await filterByPattern(filtered.toReversed(), {
     pattern: match,
     textsOf: (entry) => searchableTexts(entry).filter((text) => containsWord(text, word)),
     limit,
     signal,
   });
-  const pruned = await journal.pruned(groupId);
   if (entries.length === 0 && (after ?? pruned ?? group) === undefined) {
     throw new HttpError(404, `Cannot find group "${groupId}" or any journal entries for it`, {
       code: 'unknownGroup',

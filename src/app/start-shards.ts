@@ -7,6 +7,7 @@ import { sessionKey } from '../../actors/shard/shard-timers.ts';
 import { ShardRegistry } from '../../actors/shard-registry.ts';
 import type { AssignorModules } from '../../workers/plugins/assignor-modules.ts';
 import { AssignorPool } from '../../workers/pool.ts';
+import { waitSource } from '../admin/api/diagnosis/find-waits.ts';
 import { shardFor } from '../admin/dependencies.ts';
 import type { Config } from '../config/config.ts';
 import { DescribingRouter } from '../description/describing-router.ts';
@@ -130,6 +131,10 @@ export async function startShards(
       silenceMs: (groupId, memberId) =>
         shardFor(groupId, shards.all).timers.elapsedMs(sessionKey(groupId, memberId)),
     });
+    const { topicCreator } = mode;
+    history.followWaits(
+      waitSource({ ...routing, coordinator: router, shards: shards.all, topicCreator }),
+    );
     return router;
   };
   const plugin = await openPlugin(config, storage.keyValues);

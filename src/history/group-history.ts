@@ -24,6 +24,7 @@ import { advanceRebalance, type OpenRebalance } from './rebalances.ts';
 import { recordFailures, recordStaticLeave } from './record-failures.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
 import { unfinishedDrainEvents } from './unfinished-drains.ts';
+import type { WaitTracker } from './wait-tracker.ts';
 
 type MutableEntry = { -readonly [Key in keyof UnwordedEntry]: UnwordedEntry[Key] };
 
@@ -55,7 +56,7 @@ export class GroupHistory {
     this.#settings = settings;
   }
 
-  record(entry: UnwordedEntry, change: GroupChange): UnwordedEntry {
+  record(entry: UnwordedEntry, change: GroupChange, waits?: WaitTracker): UnwordedEntry {
     const { groupEpoch, assignmentEpoch, state } = entry;
     this.latest = { groupEpoch, assignmentEpoch, state };
     const events = this.#memberEvents(entry, change);
@@ -76,6 +77,11 @@ export class GroupHistory {
     for (const measured of this.pauses.takeMeasured())
       events.push({ type: 'pauseMeasured', ...measured });
     this.#isFirstChange = false;
+    if (this.#openRebalance === undefined) waits?.forget(entry.groupId);
+    else {
+      const changed = waits?.record(named, change, this.#names);
+      if (changed !== undefined) events.push(changed);
+    }
     return named;
   }
 

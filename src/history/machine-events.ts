@@ -1,9 +1,11 @@
-/** Reads a group's journal as the events of its state machines, one for each decision. */
+/** Reads a group's journal as the events of its state machines, one for each decision or change of waits. */
 
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { MemberRef, RemovalReason, TaskIdsByRole } from '../../machines/explain/events.ts';
 import { ROLES } from '../../machines/model/tasks.ts';
 import { formatCount } from '../lib/format.ts';
+import { type StepWaits, stepWaits } from './step-waits.ts';
+import { waitText } from './wait-text.ts';
 
 const ROLE_NOUNS = { active: 'task', standby: 'standby', warmup: 'warm-up' } as const;
 
@@ -24,16 +26,19 @@ export type MachineEvent = {
   readonly text: string;
   /** The members that caused the event or that it changed. */
   readonly members: readonly MemberRef[];
-  /** Empty if only tasks or epochs changed. */
+  /** Empty if only tasks, epochs or waits changed. */
   readonly changes: readonly StateChange[];
+  /** Present if the event is listed only because it changed the waits. */
+  readonly isWait?: true;
 };
 
 export type NumberedEntry = JournalEntry & { readonly sequence: number };
 
-/** Lists the entries that changed a state, the group epoch or a member's tasks, oldest first. */
+/** Lists the entries that changed a state, the group epoch, a member's tasks or the waits, oldest first. */
 export function* machineEvents(entries: readonly NumberedEntry[]): Generator<void, MachineEvent[]> {
   const result: MachineEvent[] = [];
   const memberStates = new Map<string, string>();
+  const steps = yield* stepWaits(entries, null);
   for (const [index, entry] of entries.entries()) {
     const { sequence, atMs, groupEpoch, cause } = entry;
     const changes = stateChanges(entry, entries[index - 1], memberStates);
@@ -41,6 +46,17 @@ export function* machineEvents(entries: readonly NumberedEntry[]): Generator<voi
     if (changes.length > 0 || text !== undefined) {
       const members = membersOf(entry);
       result.push({ sequence, atMs, groupEpoch, text: text ?? cause, members, changes });
+    } else if (entry.events?.some(({ type }) => type === 'waitsChanged')) {
+      const text = describeWaits(steps[index - 1], steps[index]) ?? 'the waits changed';
+      result.push({
+        sequence,
+        atMs,
+        groupEpoch,
+        text,
+        members: membersOf(entry),
+        changes,
+        isWait: true,
+      });
     }
     yield;
   }
@@ -99,6 +115,19 @@ function describe({ events = [] }: JournalEntry): string | undefined {
   if (member !== undefined && clauses.length > 0) return `${member.name} ${clauses.join(' and ')}`;
   const isPlanned = events.some(({ type }) => type === 'targetPlanned');
   return isPlanned ? 'a target assignment was computed' : undefined;
+}
+
+/** Names the first wait that is new, or else the first that has ended. */
+function describeWaits(
+  before: StepWaits | undefined,
+  after: StepWaits | undefined,
+): string | undefined {
+  if (typeof after !== 'object') return undefined;
+  const earlier = typeof before === 'object' ? before.waits.map(waitText) : [];
+  const later = after.waits.map(waitText);
+  const ended = earlier.find((text) => !later.includes(text));
+  const begun = later.find((text) => !earlier.includes(text));
+  return begun ?? (ended === undefined ? later[0] : `a wait has ended: ${ended}`);
 }
 
 function taskClause(verb: string, tasks: TaskIdsByRole): string[] {

@@ -18,6 +18,7 @@ import type { InstanceFailures } from './instance-failures.ts';
 import type { MeasuredPause, PauseTotals } from './pause-tracker.ts';
 import { RejoinTracker } from './rejoin-tracker.ts';
 import { readRestorations } from './restoration-report.ts';
+import { type WaitSource, WaitTracker } from './wait-tracker.ts';
 
 export type HistoryListener = (event: JournalEvent, entry: UnwordedEntry) => void;
 
@@ -53,6 +54,7 @@ export class HistoryRecorder implements JournalPort {
   readonly #restoring = new Set<string>();
   readonly #loadedAtMs = new Map<string, number>();
   #live: LiveGroups | undefined;
+  #waits: WaitTracker | undefined;
   #cancelPoll: (() => void) | undefined;
 
   constructor(dependencies: Dependencies) {
@@ -70,7 +72,14 @@ export class HistoryRecorder implements JournalPort {
     this.#live = live;
   }
 
+  /** Lets the journal record what rebalances wait for. Call this before the first entry. */
+  followWaits(source: WaitSource): void {
+    this.#waits = new WaitTracker(source, (entry) => this.write(entry), this.#dependencies.log);
+  }
+
   close(): void {
+    this.#waits?.close();
+    this.#waits = undefined;
     this.#cancelPoll?.();
     this.#live = undefined;
   }
@@ -110,6 +119,7 @@ export class HistoryRecorder implements JournalPort {
       this.#restoring.delete(groupId);
       this.#loadedAtMs.delete(groupId);
       this.rejoins.forget(groupId);
+      this.#waits?.forget(groupId);
     }
   }
 
@@ -136,7 +146,7 @@ export class HistoryRecorder implements JournalPort {
           this.#groups.delete(groupId);
           this.#loadedAtMs.delete(groupId);
         }
-        entry = history.record(draft, change);
+        entry = history.record(draft, change, this.#waits);
         this.rejoins.record(entry, change);
         if (history.pauses.awaitsReports) this.#restoring.add(groupId);
         else this.#restoring.delete(groupId);

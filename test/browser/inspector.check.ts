@@ -24,12 +24,24 @@ describe('state machine inspector', () => {
   const events = () => page.getByRole('list', { name: 'Events' }).getByRole('button');
   const selected = () => events().and(page.locator('[aria-current=true]'));
   const moment = () => page.getByLabel('Selected moment');
+  const waits = () => page.getByRole('region', { name: 'Waits' });
   const current = () => page.locator('.node.current');
   const transitions = () => page.getByRole('list', { name: 'Transitions' }).getByRole('listitem');
   const expectRow = (text: RegExp) => expectCount(transitions().filter({ hasText: text }), 1);
   const button = (name: string) => page.getByRole('button', { name, exact: true });
   const boxOf = async (selector: string) =>
     (await page.locator(selector).boundingBox()) ?? expect.fail(`${selector} is not visible`);
+
+  /** Expects a step to begin with this sentence, all of which is in the window and uncovered. */
+  async function expectWait(sentence: string): Promise<void> {
+    const first = waits().locator('.cause').filter({ hasText: sentence });
+    const { y, height } = (await first.boundingBox()) ?? expect.fail('No sentence');
+    const area = await boxOf('.waits');
+    expect(y).to.be.at.least(Math.max(0, area.y));
+    expect(y + height).to.be.at.most(
+      Math.min(area.y + area.height, page.viewportSize()?.height ?? 0),
+    );
+  }
 
   /** Waits until the chart's area shows the whole of each part, including an arrow's label. */
   async function expectFitted(parts: readonly string[]): Promise<void> {
@@ -78,6 +90,8 @@ describe('state machine inspector', () => {
     expect([await selected().boundingBox(), await moment().textContent()]).to.deep.equal(before);
     await page.reload();
     await see(selected(), 'orders-1 released 6 tasks');
+    await page.setViewportSize({ width: 1280, height: 800 });
+    await expectWait('Waiting for the next heartbeat of orders-2 to deliver the assignment.');
     await page.keyboard.press('Escape');
     await see(current(), 'Stable');
   });
@@ -96,6 +110,7 @@ describe('state machine inspector', () => {
         /memberCount > 0, topologyReady = true, assignmentEpoch = 2, groupEpoch = 3$/,
       );
       await expectRow(/orders-2 → stable.*No event/);
+      await expectWait('Waiting for the next target assignment.');
       await expectFitted(['.recent', '[data-name=Stable]', '[data-name=Assigning]']);
       await page.keyboard.press('j');
       await see(selected(), /· \+[\d.]+ m?s ·/);
@@ -103,6 +118,7 @@ describe('state machine inspector', () => {
       await events().filter({ hasText: 'orders-1 was asked to revoke' }).click();
       await expectRow(/orders-1 stable → unrevokedTasks.*HEARTBEAT.*mustRevoke.*revokeTasks/);
       await expectRow(/mustRevoke = true$/);
+      await expectWait('Waiting for orders-1 to revoke 6 tasks.');
       await expectAccessible(page, `inspector-event-${viewport.width}`, ['light']);
       expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(viewport.width);
       const fontPx = await page.evaluate<number>(`(() => {
@@ -221,6 +237,7 @@ describe('state machine inspector', () => {
     });
     await open('machines?event=999999');
     await see(moment(), 'The journal does not have this event');
+    await see(waits(), 'The waits are unknown');
     await see(page, /entries were pruned.*An earlier release wrote/);
     await expectCount(current(), 0);
     await expectAccessible(page, 'inspector-pruned');

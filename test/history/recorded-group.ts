@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import type { JournalEntry, UnwordedEntry } from '../../actors/ports.ts';
 import { sessionKey } from '../../actors/shard/shard-timers.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import { waitSource } from '../../src/admin/api/diagnosis/find-waits.ts';
 import { shardFor } from '../../src/admin/dependencies.ts';
 import { entryLines } from '../../src/history/entry-text.ts';
 import { HistoryRecorder } from '../../src/history/recorder.ts';
@@ -73,6 +74,15 @@ export class RecordedGroup {
       silenceMs: (groupId, memberId) =>
         shardFor(groupId, shards.all).timers.elapsedMs(sessionKey(groupId, memberId)),
     });
+  }
+
+  /** Lets the recorder follow the waits of rebalances, as it does in a server. */
+  followWaits(): void {
+    const { clock, router, shards, topics, routerOptions } = this.harness;
+    const { settings, behaviour } = routerOptions;
+    const topicCreator = { failures: () => undefined };
+    const parts = { clock, topics, settings, behaviour, topicCreator };
+    this.recorder.followWaits(waitSource({ ...parts, coordinator: router, shards: shards.all }));
   }
 
   /** Drops what the recorder knows, as a restart or failover of Headgate does after this many seconds. */

@@ -1,9 +1,8 @@
 /** The `groups why` command, which prints a group's recent rebalances, or its journal. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import type { JournalEntry } from '../../../actors/ports.ts';
 import { truncateList } from '../../../machines/lib/truncate-list.ts';
-import type { GroupStateResponse, JournalResponse } from '../../admin/views.ts';
+import type { GroupStateResponse, JournalResponse, JournalStep } from '../../admin/views.ts';
 import { type TaskMoves, taskMoves } from '../../history/task-moves.ts';
 import { escapeLine } from '../../lib/escape.ts';
 import { unlessAborted } from '../../lib/unless-aborted.ts';
@@ -66,10 +65,11 @@ export function addWhyCommand(groups: Command, io: CommandIo): void {
     .option('--follow', 'keep printing new entries until interrupted')
     .option('--json', 'print JSON instead of text; with --follow, one entry per line')
     .action(async (group: string, flags: WhyOptions & AdminCommandFlags, command: Command) => {
-      const options = { ...flags, admin: await findAdmin(flags, command, io) };
+      const admin = await findAdmin(flags, command, io);
+      const options = { ...flags, admin, includesWaits: !flags.json };
       if (flags.follow) await follow(group, options, io);
       else if (asksForEntries(flags)) await printLatest(group, options, io);
-      else await printSummary(group, options.admin, io);
+      else await printSummary(group, admin, io);
     });
 }
 
@@ -216,7 +216,7 @@ async function findMoves(
 }
 
 function printEntries(
-  entries: readonly JournalEntry[],
+  entries: readonly JournalStep[],
   { json, task }: WhyOptions,
   io: CommandIo,
 ): void {

@@ -1,7 +1,6 @@
 /** Formats journal entries and task moves for a terminal. */
 
-import type { JournalEntry } from '../../../actors/ports.ts';
-import type { JournalResponse } from '../../admin/views.ts';
+import type { JournalResponse, JournalStep } from '../../admin/views.ts';
 import { entryLines } from '../../history/entry-text.ts';
 import { taskHistory } from '../../history/task-history.ts';
 import type { TaskMove, TaskMoves } from '../../history/task-moves.ts';
@@ -24,8 +23,8 @@ export function formatMoves({ moves, laterStep }: TaskMoves): string {
     .join('');
 }
 
-/** Formats each entry as a heading followed by its indented explanation. */
-export function formatJournal(entries: readonly JournalEntry[], task?: string): string {
+/** Formats each entry as a heading followed by its indented waits and explanation. */
+export function formatJournal(entries: readonly JournalStep[], task?: string): string {
   return entries.map((entry) => formatEntry(entry, task)).join('');
 }
 
@@ -41,7 +40,7 @@ function formatCause(cause: string, member: string | null): string {
   return `${cause} from ${member}`;
 }
 
-function formatEntry(entry: JournalEntry, task: string | undefined): string {
+function formatEntry(entry: JournalStep, task: string | undefined): string {
   const { atMs, cause, memberId, state, groupEpoch, assignmentEpoch, names, report } = entry;
   const member = names?.find((named) => named.memberId === memberId)?.name ?? memberId;
   const time = formatTime(atMs);
@@ -55,7 +54,10 @@ function formatEntry(entry: JournalEntry, task: string | undefined): string {
     task === undefined && report !== undefined ? [`Quality: ${formatQuality(report.figures)}`] : [];
   const lines =
     task === undefined ? entryLines(entry) : taskHistory([entry], task).map(({ text }) => text);
-  return heading + [...lines, ...quality].map((line) => `    ${escapeLine(line)}\n`).join('');
+  const waits = (entry.waits ?? []).map((sentence) => `> ${sentence}`);
+  return (
+    heading + [...waits, ...lines, ...quality].map((line) => `    ${escapeLine(line)}\n`).join('')
+  );
 }
 
 export function formatPruned({

@@ -5,7 +5,13 @@
  */
 
 import type { DecisionCause, JournalEntry, UnwordedEntry } from '../../../actors/ports.ts';
-import type { JournalEvent, MemberRef, TaskIdsByRole } from '../../../machines/explain/events.ts';
+import type {
+  JournalEvent,
+  MemberRef,
+  TaskIdsByRole,
+  Wait,
+  WaitReason,
+} from '../../../machines/explain/events.ts';
 import type { GroupState } from '../../../machines/model/group.ts';
 import { NOTE } from '../../../machines/model/line-facts.ts';
 import { factsOf, joinText, type Line, textOf } from '../../../machines/model/member-steps.ts';
@@ -29,17 +35,27 @@ type PackedEvent =
   | readonly [code: 'm', tasks: Ids, fromId: string, fromName: string, cause: string | null]
   | readonly [code: 'o', event: JournalEvent];
 
+/** Any other wait is stored as it is served. */
+type PackedWait =
+  | Wait
+  | WaitReason
+  | readonly [reason: WaitReason, tasks: number | null, ...names: (string | number)[]];
+
 type MemberEntry = readonly [
   atMs: number,
   groupEpoch: number,
   assignmentEpoch: number,
   state: GroupState,
   cause: DecisionCause,
-  memberId: string,
+  /** Null in an entry that only has waits. */
+  memberId: string | null,
   name: string | null,
   lines: readonly PackedLine[],
   events: readonly PackedEvent[],
   processNames: JournalEntry['processNames'] | null,
+  /** The entry's last event. Release 0.9.2 does not read this far. */
+  waits?: readonly PackedWait[],
+  isSampled?: true,
 ];
 
 export type PackedEntry = MemberEntry | JournalEntry;
@@ -52,7 +68,7 @@ export function packEntry(entry: UnwordedEntry): PackedEntry {
   const { memberId, because, lines, events, names } = entry;
   const name = names?.[0]?.name;
   const isAboutMember =
-    memberId !== null &&
+    (memberId !== null || entry.cause === 'waits changed') &&
     events !== undefined &&
     entry.report === undefined &&
     entry.protocol === undefined &&
@@ -62,8 +78,10 @@ export function packEntry(entry: UnwordedEntry): PackedEntry {
       typeof line === 'string' ? lines[index] === NOTE : line.memberId === memberId,
     );
   if (!isAboutMember) return wordEntry(entry);
-  const member = { memberId, name: name ?? memberId };
-  return [
+  const member = memberOf(memberId, name);
+  const last = events.at(-1);
+  const changed = last?.type === 'waitsChanged' ? last : undefined;
+  const packed = [
     entry.atMs,
     entry.groupEpoch,
     entry.assignmentEpoch,
@@ -72,17 +90,29 @@ export function packEntry(entry: UnwordedEntry): PackedEntry {
     memberId,
     name ?? null,
     because.map(packLine),
-    events.map((event) => packEvent(event, member) ?? ['o', event]),
+    (changed ? events.slice(0, -1) : events).map(
+      (event): PackedEvent => packEvent(event, member) ?? ['o', event],
+    ),
     entry.processNames ?? null,
-  ];
+  ] as const;
+  if (changed === undefined) return packed;
+  const waits = changed.waits.map(packWait);
+  return changed.isSampled ? [...packed, waits, true] : [...packed, waits];
 }
 
 export function unpackEntry(groupId: string, packed: PackedEntry): JournalEntry {
   if ('groupId' in packed) return packed;
   const [atMs, groupEpoch, assignmentEpoch, state, cause, memberId, name, ...rest] = packed;
-  const [packedLines, events, processNames] = rest;
-  const member = { memberId, name: name ?? memberId };
-  const lines = packedLines.map((line) => unpackLine(line, memberId));
+  const [packedLines, packedEvents, processNames, waits, isSampled] = rest;
+  const member = memberOf(memberId, name);
+  const lines = packedLines.map((line) => unpackLine(line, member.memberId));
+  const events = packedEvents.map((event) => unpackEvent(event, member));
+  if (waits !== undefined)
+    events.push({
+      type: 'waitsChanged',
+      waits: waits.map(unpackWait),
+      ...(isSampled && { isSampled }),
+    });
   return {
     groupId,
     atMs,
@@ -95,7 +125,33 @@ export function unpackEntry(groupId: string, packed: PackedEntry): JournalEntry 
     lines: lines.map((line) => (typeof line === 'string' ? NOTE : factsOf(line))),
     ...(name !== null && { names: [member] }),
     ...(processNames && { processNames }),
-    events: events.map((event) => unpackEvent(event, member)),
+    events,
+  };
+}
+
+/** An entry without a member has no line or event that would refer to one. */
+function memberOf(memberId: string | null, name: string | null | undefined): MemberRef {
+  return { memberId: memberId ?? '', name: name ?? memberId ?? '' };
+}
+
+/** The number of other members follows the names. */
+function packWait(wait: Wait | WaitReason): PackedWait {
+  if (typeof wait === 'string') return wait;
+  const { reason, tasks = null, names = [], others, cause } = wait;
+  if (cause !== undefined) return wait;
+  return others === undefined ? [reason, tasks, ...names] : [reason, tasks, ...names, others];
+}
+
+function unpackWait(packed: PackedWait): Wait | WaitReason {
+  if (typeof packed === 'string' || 'reason' in packed) return packed;
+  const [reason, tasks, ...rest] = packed;
+  const names = rest.filter((item) => typeof item === 'string');
+  const others = rest.find((item) => typeof item === 'number');
+  return {
+    reason,
+    ...(names.length > 0 && { names }),
+    ...(others !== undefined && { others }),
+    ...(tasks !== null && { tasks }),
   };
 }
 

@@ -29,6 +29,10 @@ function moveTo(memberId: string): Omit<MovedTasks, 'said' | 'tasks'> {
   return { role: 'active', from: 'A', to: memberId, reason };
 }
 
+/** The entries of these tests have no events, like those of the first release. */
+const UNKNOWN_WAITS =
+  '    > The waits are unknown: entries are missing, or an earlier release wrote them.';
+
 describe('commands that use the admin API', () => {
   let admin: AdminFixture;
   let io: FakeIo;
@@ -84,15 +88,37 @@ describe('commands that use the admin API', () => {
     expect(io.output).to.equal(
       [
         '1970-01-01 00:00:00.000 UTC  heartbeat from A: state Assigning, group epoch 4, assignment epoch 3',
+        UNKNOWN_WAITS,
         '    A must revoke 0_2 within 1000 ms',
         '    A keeps 10_2',
         '1970-01-01 00:00:00.001 UTC  heartbeat from B: state Assigning, group epoch 4, assignment epoch 3',
+        UNKNOWN_WAITS,
         '    B was assigned 10_2, 0_21',
         '1970-01-01 00:00:00.002 UTC  heartbeat: state Assigning, group epoch 4, assignment epoch 3',
+        UNKNOWN_WAITS,
         '    Target of epoch 4: 0_2 moves from A to B',
         '',
       ].join('\n'),
     );
+  });
+
+  it('why begins each step with its waits, also if their entry is not shown', async () => {
+    const waits = [{ reason: 'receiverSilent', names: ['C'], tasks: 2 }] as const;
+    journal = [
+      { ...entry(0, null, []), cause: 'waits changed', events: [{ type: 'waitsChanged', waits }] },
+      { ...entry(1, 'A', ['A keeps 10_2']), events: [] },
+    ];
+    for (const filter of [
+      ['--limit', '1'],
+      ['--member', 'A'],
+    ]) {
+      await run('groups', 'why', 'orders', '--steps', ...filter);
+      expect(io.output.split('\n').slice(1)).to.deep.equal([
+        '    > 2 tasks are held, because C is to receive a task, but is busy or silent.',
+        '    A keeps 10_2',
+        '',
+      ]);
+    }
   });
 
   it('why names the member that caused each entry', async () => {
@@ -102,7 +128,10 @@ describe('commands that use the admin API', () => {
       cause,
     }));
     await run('groups', 'why', 'orders', '--steps');
-    const headings = io.output.split('\n').map((line) => line.slice(29).split(': ')[0]);
+    const headings = io.output
+      .split('\n')
+      .filter((line) => line !== UNKNOWN_WAITS)
+      .map((line) => line.slice(29).split(': ')[0]);
     expect(headings).to.deep.equal([
       'target assignment ready (triggered by A)',
       'session timeout of A',
@@ -180,6 +209,7 @@ describe('commands that use the admin API', () => {
     expect(io.output).to.equal(
       [
         '1970-01-01 00:00:00.003 UTC  target assignment ready (triggered by A): state Assigning, group epoch 4, assignment epoch 3',
+        UNKNOWN_WAITS,
         '    Target of epoch 3: standby of 0_4 goes to B: why',
         '    Target of epoch 3: 0_4 moves from A to C: its owner …',
         '',

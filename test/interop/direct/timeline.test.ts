@@ -23,6 +23,7 @@ import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { DrainingProcess } from './draining-process.ts';
+import { REPLAY_WAITS } from './replay-waits.ts';
 import { Rollout } from './rollout.ts';
 import { defineScenarios, EOS, IN_MEMORY_STORES, type Scenario } from './scenarios.ts';
 import { useCluster } from './use-cluster.ts';
@@ -342,6 +343,9 @@ const QUIET: Scenario = {
 
 extendedSuite('the timeline of a real application', () => {
   const cluster = useCluster('4.4.0', '4.4.0');
+  describe('whose rebalances are replayed', () => {
+    defineScenarios([REPLAY_WAITS], () => cluster());
+  });
   describe('whose tasks change owners', () => {
     defineScenarios([ROLLOUT, DRAIN_TIMEOUT, CRASH], () => cluster());
   });

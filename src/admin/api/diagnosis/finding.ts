@@ -2,7 +2,7 @@
 
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
 import type { TopicCreatorPort } from '../../../../actors/ports.ts';
-import type { MemberRef } from '../../../../machines/explain/events.ts';
+import type { MemberRef, Wait } from '../../../../machines/explain/events.ts';
 import type { DrainProgress } from '../../../../machines/model/drain.ts';
 import type { LimitsView } from '../../../../machines/model/group-limits.ts';
 import type { Member } from '../../../../machines/model/member.ts';
@@ -11,7 +11,7 @@ import type { GroupSettings } from '../../../../machines/model/settings.ts';
 import type { Blocker } from '../../../gateway/migration/status.ts';
 import type { Refusal } from '../../../history/join-refusals.ts';
 import type { MemberNames } from '../../../history/member-names.ts';
-import { formatCount } from '../../../lib/format.ts';
+import { whoText } from '../../../history/wait-text.ts';
 import type { AdminDependencies, InspectedShard } from '../../dependencies.ts';
 import type { Finding } from '../types.ts';
 import { causesFirst, type Place } from './finding-order.ts';
@@ -21,7 +21,7 @@ export { bySeverity } from './finding-order.ts';
 
 export type DiagnosisInput = GroupView & {
   readonly settings: GroupSettings;
-  readonly timers: InspectedShard['timers'];
+  readonly timers: Pick<InspectedShard['timers'], 'elapsedMs' | 'remainingMs'>;
   readonly topics: AdminDependencies['topics'];
   readonly limits: LimitsView | undefined;
   readonly topicCreator: Pick<TopicCreatorPort, 'failures'>;
@@ -48,6 +48,8 @@ export type Draft = Pick<Finding, 'kind' | 'severity' | 'text'> & {
   readonly members?: readonly { readonly memberId: string; readonly name?: string }[];
   readonly tasks?: readonly string[];
   readonly remainingMs?: number | undefined;
+  /** What the journal records of this finding during a rebalance. */
+  readonly waits?: readonly Wait[];
 };
 
 export const LISTED_MAX = 20;
@@ -78,11 +80,19 @@ function toFinding(draft: Draft, { names, nowMs }: Naming): Finding {
 }
 
 /** Returns "a", "a and b" or "a and 2 other members". */
-export function who(members: readonly Pick<Member, 'memberId'>[], { names }: Context): string {
+export function who(members: readonly Pick<Member, 'memberId'>[], context: Context): string {
+  return whoText(named(members, context));
+}
+
+/** Names up to two members, or else the first, for a wait. */
+export function named(
+  members: readonly Pick<Member, 'memberId'>[],
+  { names }: Context,
+): Pick<Wait, 'names' | 'others'> {
   const first = members.slice(0, 2).map(({ memberId }) => names.labelOf(memberId));
   return members.length <= 2
-    ? first.join(' and ')
-    : `${first[0]} and ${formatCount(members.length - 1, 'other member')}`;
+    ? { names: first }
+    : { names: first.slice(0, 1), others: members.length - 1 };
 }
 
 /** Returns how much later than usual the member may report, because its thread is slow. */

@@ -13,6 +13,7 @@ import {
   RACK_AWARE_TAGS_KEY,
   storedTags,
 } from '../../../../machines/state/client-tags.ts';
+import { waitText } from '../../../history/wait-text.ts';
 import { type Context, type Draft, duration, toClause, who } from './finding.ts';
 import {
   doubtfulUpdate,
@@ -36,7 +37,7 @@ export function groupFindings(context: Context): readonly (Draft | undefined)[] 
     shutdown(context),
     topology,
     stale.blocking && { ...stale.blocking, sortAs: 'blockingTopology' },
-    initialDelay(context) ?? (topology === undefined ? assignment(context) : undefined),
+    topology === undefined ? assignmentFinding(context) : initialDelay(context),
     fallback(context),
     waitingUpdate(context),
     stale.degrading,
@@ -44,6 +45,11 @@ export function groupFindings(context: Context): readonly (Draft | undefined)[] 
     doubtfulUpdate(context),
     ...missingTags(members, context),
   ];
+}
+
+/** Explains why a group whose topics are ready has no target assignment for its epoch. */
+export function assignmentFinding(context: Context): Draft | undefined {
+  return initialDelay(context) ?? assignment(context);
 }
 
 function shutdown({ transient, names, departedRequester }: Context): Draft | undefined {
@@ -105,7 +111,8 @@ function initialDelay({ group, transient, timers }: Context): Draft | undefined 
   return {
     kind: 'initialDelay',
     severity: 'info',
-    text: `waiting for more members to join; the initial rebalance delay ends in ${duration(remainingMs)}`,
+    text: `${waitText({ reason: 'initialDelay' })}; the initial rebalance delay ends in ${duration(remainingMs)}`,
+    waits: [{ reason: 'initialDelay' }],
     remainingMs,
   };
 }
@@ -117,11 +124,12 @@ function assignment({ group, transient, settings, nowMs }: Context): Draft | und
       kind: 'assignorFailed',
       severity: 'error',
       text: `the assignor failed (${transient.runFailure})`,
+      waits: [{ reason: 'assignorFailed' }],
       advice:
         'Members keep their tasks while the assignment is retried. See the coordinator log, or select another assignor.',
     };
   }
-  const waiting = { kind: 'assigning', severity: 'info' } as const;
+  const waiting = { kind: 'assigning', severity: 'info', waits: [{ reason: 'target' }] } as const;
   if (transient.run !== undefined)
     return { ...waiting, text: `computing the assignment for epoch ${transient.run.groupEpoch}` };
   const { intermediate } = transient;
@@ -130,6 +138,7 @@ function assignment({ group, transient, settings, nowMs }: Context): Draft | und
     return {
       ...waiting,
       text: `waiting up to ${duration(remainingMs)} for a draining member to finish taking over a task`,
+      waits: [{ reason: 'drainingReceiver' }],
       remainingMs,
     };
   }
@@ -138,7 +147,8 @@ function assignment({ group, transient, settings, nowMs }: Context): Draft | und
   const remainingMs = group.assignmentTimestampMs + settings.assignmentIntervalMs - nowMs;
   return {
     ...waiting,
-    text: `waiting for the assignment interval, which ends in ${duration(remainingMs)}`,
+    text: `${waitText({ reason: 'interval' })}, which ends in ${duration(remainingMs)}`,
+    waits: [{ reason: 'interval' }],
     remainingMs,
   };
 }

@@ -1,14 +1,24 @@
 /** Findings about the holds that delay moves. */
 
+import type { Wait } from '../../../../machines/explain/events.ts';
 import { describeHold } from '../../../../machines/handover/describe-hold.ts';
 import { findHandovers } from '../../../../machines/handover/handovers.ts';
 import { stagedHolds } from '../../../../machines/handover/staged-holds.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { isJavaClient } from '../../../../machines/model/presence.ts';
 import { countTasks, taskKeys } from '../../../../machines/model/task-list.ts';
+import { waitText } from '../../../history/wait-text.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
-import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
+import {
+  type Context,
+  type Draft,
+  duration,
+  LISTED_MAX,
+  named,
+  reportDelayMs,
+  who,
+} from './finding.ts';
 
 /** A stream thread that takes longer than this to apply an assignment is probably blocked. */
 export const THREAD_OVERDUE_MS = 30_000;
@@ -103,6 +113,7 @@ function* unacknowledgedTasks(
     kind: 'unacknowledgedTasks',
     severity: 'warning',
     text: `${who(members, context)} ${has} not acknowledged ${its} assignment for ${duration(elapsedMs)}, which holds up ${formatCount(tasks.length, 'task')}`,
+    waits: [{ reason: 'overdue', ...named(members, context), tasks: tasks.length }],
     advice: threadAdvice(members, context),
     members,
     tasks,
@@ -130,15 +141,21 @@ function blockedMoves(context: Context): Draft | undefined {
 function holdFinding(holds: readonly Hold[], { names }: Context): Draft {
   const memberIds = [...new Set(holds.flatMap(({ memberId }) => memberId ?? []))];
   const count = holds.reduce((sum, { tasks }) => sum + countTasks(tasks), 0);
-  const cause = describeHold(holds[0] as Hold, (memberId) => names.labelOf(memberId));
-  const hasOneCause = holds.every(
-    ({ memberId, transaction }) =>
-      memberId === holds[0]?.memberId && transaction === holds[0]?.transaction,
-  );
+  const first = holds[0] as Hold;
+  const others =
+    new Set(holds.map(({ memberId, transaction }) => transaction ?? memberId)).size - 1;
+  const wait: Wait = {
+    reason: first.reason,
+    ...(first.memberId !== undefined && { names: [names.labelOf(first.memberId)] }),
+    ...(others > 0 && { others }),
+    tasks: count,
+    ...(first.transaction && { cause: describeHold(first) }),
+  };
   return {
     kind: 'hold',
     severity: 'info',
-    text: `${formatCount(count, 'task')} ${count === 1 ? 'is' : 'are'} held, ${hasOneCause ? '' : 'the first '}because ${cause}`,
+    text: waitText(wait),
+    waits: [wait],
     members: memberIds.map((memberId) => ({ memberId })),
     tasks: holds.slice(0, LISTED_MAX).flatMap(({ tasks }) => taskKeys(tasks, LISTED_MAX)),
   };

@@ -1,12 +1,14 @@
 /** Diagnoses which members a group is waiting for, and why. */
 
 import { predecessorKey, rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
+import type { Wait as RecordedWait } from '../../../../machines/explain/events.ts';
+import { sliceOf } from '../../../../machines/handover/holds.ts';
 import { findLateWriteRisk } from '../../../../machines/membership/late-writes.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { presenceOf } from '../../../../machines/model/presence.ts';
-import { taskKeys } from '../../../../machines/model/task-list.ts';
+import { sameTasksByRole, taskKeys } from '../../../../machines/model/task-list.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { flooredIntervalMs } from '../../../../machines/model/timing.ts';
 import { hasUnloggedStore } from '../../../../machines/state/reported-stores.ts';
@@ -15,12 +17,21 @@ import { takeoverTimeoutOf } from '../../../../machines/takeover/false-removals.
 import { statefulTasksOf } from '../../../../machines/takeover/remove-process.ts';
 import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
 import { generatedIdsIn, withNames } from '../../../history/member-names.ts';
+import { waitText } from '../../../history/wait-text.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { findHolds } from '../../holds.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
 import { countAllRoles, countHeld } from '../views/members.ts';
-import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
+import {
+  type Context,
+  type Draft,
+  duration,
+  LISTED_MAX,
+  named,
+  reportDelayMs,
+  who,
+} from './finding.ts';
 import { holdFindings, THREAD_OVERDUE_MS, threadAdvice } from './hold-findings.ts';
 import {
   falseRemoval,
@@ -190,10 +201,12 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
     obstacle === undefined
       ? `it is removed in ${duration(remainingMs)}${needsStandbys ? takeoverCondition(context) : ''}`
       : `it stays until its session ends in ${duration(remainingMs)}, because ${withNames(obstacle, mentioned)}`;
+  const wait = { reason: 'disconnected', names: [name], tasks: countActive(members) } as const;
   return {
     kind: 'disconnectedProcess',
     severity: 'warning',
-    text: `${name} has closed its connections and holds ${activeCount(members)}; ${outcome}`,
+    text: `${waitText(wait)}; ${outcome}`,
+    waits: [wait],
     advice: `Check whether the process has crashed, has ended on an uncaught exception, or has stopped without leaving the group.${wouldStandbyHelp ? standbyAdvice : statelessAdvice(processId, context)}`,
     members,
     tasks: activeTasks(members),
@@ -221,10 +234,12 @@ function silence(waits: readonly Wait[], context: Context): Draft | undefined {
   if (remainingMs < first.remainingMs) condition = takeoverCondition(context);
   else if (takeover?.obstacle !== undefined)
     condition = `, and stays beyond the takeover timeout because ${takeover.obstacle}`;
+  const tasks = countActive(members);
   return {
     kind: 'silentMember',
     severity: 'warning',
-    text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(remainingMs)}${condition}`,
+    waits: [{ reason: 'silent', ...named(members, context), tasks }],
+    text: `${who(members, context)} ${has} sent no heartbeat for ${duration(silentMs)} and ${holds} ${formatCount(tasks, 'active task')}; ${firstOf(waits)} is removed in ${duration(remainingMs)}${condition}`,
     advice: `Check whether the instance has crashed, is paused or cannot reach the coordinator.${statelessAdvice(first.member.processId, context)}`,
     members,
     tasks: activeTasks(members),
@@ -236,10 +251,12 @@ function absence(waits: readonly Wait[], context: Context): Draft | undefined {
   const [first] = waits;
   if (first === undefined) return undefined;
   const members = waits.map(({ member }) => member);
+  const wait = { reason: 'away', ...named(members, context), tasks: countActive(members) } as const;
   return {
     kind: 'staticMemberAway',
     severity: 'warning',
-    text: `waiting for ${who(members, context)} to return to ${activeCount(members)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
+    waits: [wait],
+    text: `${waitText(wait)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
     advice:
       'A static member keeps its tasks while it is away, and no other member processes them. Restart it with the same group.instance.id.',
     members,
@@ -252,10 +269,12 @@ function drainedAbsence(waits: readonly Wait[], context: Context): Draft | undef
   const [first] = waits;
   if (first === undefined) return undefined;
   const members = waits.map(({ member }) => member);
+  const wait = { reason: 'drained', ...named(members, context) } as const;
   return {
     kind: 'drained',
     severity: 'info',
-    text: `${who(members, context)} shut down after a drain; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
+    waits: [wait],
+    text: `${waitText(wait)}; ${firstOf(waits)} is removed in ${duration(first.remainingMs)}`,
     members,
     remainingMs: first.remainingMs,
   };
@@ -272,10 +291,12 @@ function revocation(waits: readonly Wait[], context: Context): Draft | undefined
     return isLate || elapsedMs >= remainingMs ? member : [];
   });
   const isOverdue = overdue.length > 0;
+  const wait = { reason: 'revocation', ...named(members, context), tasks: count } as const;
   return {
     kind: 'revocation',
     severity: isOverdue ? 'warning' : 'info',
-    text: `waiting for ${who(members, context)} to revoke ${formatCount(count, 'task')}; ${firstOf(waits)} is fenced in ${duration(first.remainingMs)}`,
+    waits: [wait],
+    text: `${waitText(wait)}; ${firstOf(waits)} is fenced in ${duration(first.remainingMs)}`,
     advice: isOverdue ? threadAdvice(overdue, context) : undefined,
     members,
     tasks: members
@@ -299,8 +320,13 @@ function* handovers(
   const { blocked, holderIds, tasks } = yield* findBlocked(behind, context);
   const holders = Array.from(holderIds, (memberId) => ({ memberId }));
   const due: Member[] = [];
+  const changing: Member[] = [];
   for (const member of behind) {
-    if (!blocked.has(member) && !holds.has(member.memberId)) due.push(member);
+    if (!blocked.has(member) && !holds.has(member.memberId)) {
+      due.push(member);
+      if (!sameTasksByRole(member.assigned, sliceOf({ ...context, context }, member)))
+        changing.push(member);
+    }
     yield;
   }
   const release: Draft = {
@@ -309,14 +335,32 @@ function* handovers(
     text: `waiting for ${who(holders, context)} to release ${formatCount(tasks.size, 'task')} to ${who([...blocked], context)}`,
     members: [...holders, ...[...blocked].filter(({ memberId }) => !holderIds.has(memberId))],
     tasks: [...tasks],
+    // A holder may not have been asked yet. If it is the cause, another wait names it.
+    waits: [{ reason: 'release', ...named([...blocked], context), tasks: tasks.size }],
   };
   const heartbeat: Draft = {
     kind: 'heartbeat',
     severity: 'info',
-    text: `waiting for the next heartbeat of ${who(due, context)} to deliver the assignment`,
+    text: waitText({ reason: 'heartbeat', ...named(due, context) }),
+    waits: [heartbeatWait(due, changing, context)],
     members: due,
   };
   return [blocked.size > 0 ? release : undefined, due.length > 0 ? heartbeat : undefined];
+}
+
+/**
+ * Names the members whose tasks change. The others only move to the new epoch, and a wait that counted
+ * them would change with each of their heartbeats. So it names them once a single process remains.
+ */
+function heartbeatWait(
+  due: readonly Member[],
+  changing: readonly Member[],
+  context: Context,
+): RecordedWait {
+  if (changing.length > 0) return { reason: 'heartbeat', ...named(changing, context) };
+  const [processId, ...others] = new Set(due.map((member) => member.processId));
+  if (processId === undefined || others.length > 0) return { reason: 'members' };
+  return { reason: 'heartbeat', names: [context.names.processes.nameOf(processId)] };
 }
 
 function* findBlocked(
@@ -352,11 +396,8 @@ function firstOf(waits: readonly Wait[]): string {
   return waits.length === 1 ? 'it' : 'the first';
 }
 
-function activeCount(members: readonly Member[]): string {
-  return formatCount(
-    members.reduce((sum, member) => sum + countHeld(member).active, 0),
-    'active task',
-  );
+function countActive(members: readonly Member[]): number {
+  return members.reduce((sum, member) => sum + countHeld(member).active, 0);
 }
 
 function activeTasks(members: readonly Member[]): readonly string[] {

@@ -3,9 +3,10 @@
 import { DEFERRAL_CAUSE, type InterimReason } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { deferralRemainingMs } from '../../../../machines/warmup/defer-replicas.ts';
+import { waitText } from '../../../history/wait-text.ts';
 import { formatCount } from '../../../lib/format.ts';
 import { INTERIM_REASONS, PendingTasks } from '../../pending-tasks.ts';
-import { type Context, type Draft, duration, who } from './finding.ts';
+import { type Context, type Draft, duration, named, who } from './finding.ts';
 import { isStalled, lagText, stallAdvice } from './warmup-finding.ts';
 
 export function placementFindings(context: Context): readonly (Draft | undefined)[] {
@@ -26,6 +27,7 @@ function deferredReplicas(tasks: readonly string[], context: Context): Draft | u
     kind: 'deferredReplica',
     severity: 'info',
     text: `${formatCount(tasks.length, 'task')} ${tasks.length === 1 ? 'gets' : 'get'} no new standby or warm-up for another ${duration(remainingMs)}, because ${DEFERRAL_CAUSE}`,
+    waits: [{ reason: 'deferred', tasks: tasks.length }],
     advice:
       'The replicas start sooner if a member joins. To remove an instance for good, drain it first.',
     tasks,
@@ -55,22 +57,20 @@ function keptStandbys(kept: PendingTasks['keptStandbys'], context: Context): Dra
   const { transient, nowMs } = context;
   const members = distinct(kept.map(({ memberId }) => memberId));
   const tasks = kept.map(({ subtopologyId, partition }) => taskKey(subtopologyId, partition));
-  const [is, replacement] =
-    kept.length === 1 ? ['is', 'its replacement has'] : ['are', 'their replacements have'];
-  const text = `${formatCount(kept.length, 'standby')} ${is} kept on ${who(members, context)} until ${replacement} caught up (${lagText(kept)})`;
+  const wait = { reason: 'keptStandby', ...named(members, context), tasks: kept.length } as const;
+  const text = `${waitText(wait)} (${lagText(kept)})`;
+  const finding = { kind: 'keptStandby', members, tasks, waits: [wait] } as const;
   const waits = transient.cachedRefinement?.refinement.standbyWaits;
   const idleMs = (task: string) => nowMs - (waits?.get(task)?.sinceMs ?? nowMs);
   const stalled = tasks.find((task, index) =>
     isStalled(idleMs(task), kept[index]?.replacement, context),
   );
-  if (stalled === undefined) return { kind: 'keptStandby', severity: 'info', text, members, tasks };
+  if (stalled === undefined) return { ...finding, severity: 'info', text };
   return {
-    kind: 'keptStandby',
+    ...finding,
     severity: 'warning',
     text: `${text}; the replacement of ${stalled} has shown little or no progress for ${duration(idleMs(stalled))}`,
     advice: stallAdvice(context),
-    members,
-    tasks,
   };
 }
 

@@ -1,23 +1,17 @@
-import type { TaskMove, WarmupStatus } from '../../../../machines/model/refinement.ts';
+import type { Wait } from '../../../../machines/explain/events.ts';
+import type { TaskMove } from '../../../../machines/model/refinement.ts';
 import { taskKey } from '../../../../machines/model/task-list.ts';
 import { mayBeSwapping } from '../../../../machines/warmup/cached-refinement.ts';
+import { WARMUP_OBSTACLES, waitText } from '../../../history/wait-text.ts';
 import { formatCount } from '../../../lib/format.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { PendingTasks } from '../../pending-tasks.ts';
-import { type Context, type Draft, duration, LISTED_MAX, reportDelayMs, who } from './finding.ts';
+import { type Context, type Draft, duration, LISTED_MAX, named, reportDelayMs } from './finding.ts';
 
 /** A warm-up counts as stalled after this many offset report intervals without progress. */
 const STALLED_AFTER_REPORTS = 3;
 
-const WAITING_FOR: readonly (readonly [WarmupStatus, string])[] = [
-  ['handover', 'the handover to a replica that has caught up'],
-  ['replanning', 'a new target'],
-  ['sameThread', 'another process, because a move between threads could discard in-memory state'],
-  ['noRoom', 'a warm-up slot'],
-  ['measuring', 'a changelog measurement'],
-  ['unheard', 'a heartbeat from the next owner'],
-  ['ownerGone', 'a new target, because the next owner has left'],
-];
+const OBSTACLES = Object.keys(WARMUP_OBSTACLES) as (keyof typeof WARMUP_OBSTACLES)[];
 
 /** Describes the stateful tasks that stay on their old owner until a replica has caught up. */
 export function* warmupFinding(context: Context): Work<Draft | undefined> {
@@ -39,23 +33,25 @@ export function* warmupFinding(context: Context): Work<Draft | undefined> {
   const owners = Array.from(new Set(restoring.flatMap(({ owner }) => owner ?? [])), (memberId) => ({
     memberId,
   }));
-  const clauses =
-    restoring.length === 0
-      ? []
-      : [
-          `${tasksAre(restoring.length)} warming up on ${who(owners, context)} (${lagText(restoring)})`,
-        ];
+  const waits: Wait[] = [];
+  if (restoring.length > 0)
+    waits.push({ reason: 'warmup', ...named(owners, context), tasks: restoring.length });
+  const clauses = waits.map((wait) => `${waitText(wait)} (${lagText(restoring)})`);
   const stall = stallText(restoring, context);
   if (stall !== undefined) clauses.push(stall);
-  for (const [status, reason] of WAITING_FOR) {
-    const { length } = staged.filter(({ warming }) => warming === status);
-    if (length > 0) clauses.push(`${tasksAre(length)} waiting for ${reason}`);
+  for (const reason of OBSTACLES) {
+    const wait = { reason, tasks: staged.filter(({ warming }) => warming === reason).length };
+    if (wait.tasks > 0) {
+      waits.push(wait);
+      clauses.push(waitText(wait));
+    }
     yield;
   }
   return {
     kind: 'warmup',
     severity: stall === undefined ? 'info' : 'warning',
     text: clauses.join('; '),
+    waits,
     advice:
       stall === undefined
         ? `Each task keeps running, and moves once its lag is at most ${formatCount(Number(context.settings.acceptableRecoveryLag), 'record')}.`
@@ -86,10 +82,6 @@ export function isStalled(idleMs: number, memberId: string | undefined, context:
   const lateMs =
     idleMs - STALLED_AFTER_REPORTS * Math.max(taskOffsetIntervalMs, heartbeatIntervalMs);
   return lateMs > 0 && lateMs > reportDelayMs(memberId, context);
-}
-
-function tasksAre(count: number): string {
-  return `${formatCount(count, 'task')} ${count === 1 ? 'is' : 'are'}`;
 }
 
 export function lagText(moves: readonly Pick<TaskMove, 'lag'>[]): string {

@@ -3,6 +3,7 @@ import { type MachineEvent, machineEvents } from '../../../history/machine-event
 import { qualify } from '../../../history/member-names.ts';
 import { type History, reconstructMoment } from '../../../history/moment.ts';
 import { rebalanceTimeline } from '../../../history/rebalances.ts';
+import { stepWaits, waitSentences } from '../../../history/step-waits.ts';
 import type { Work } from '../../../lib/time-slicer.ts';
 import { choice, integer, type QueryValues, text } from '../../parameters.ts';
 import type { MachineEventsResponse } from '../types.ts';
@@ -59,7 +60,9 @@ export function* machineEventsView(
     selected === undefined ? null : yield* reconstructMoment(history, selected, query.member);
   if (moment?.accuracy === 'exact' && selected && selected.atMs < (incompleteUntilMs ?? 0))
     moment = { ...moment, accuracy: 'approximate' };
-  const entry = entries.find(({ sequence }) => sequence === selected?.sequence);
+  const index = entries.findIndex(({ sequence }) => sequence === selected?.sequence);
+  const entry = entries[index];
+  const waits = (yield* stepWaits(entries.slice(0, index + 1), incompleteUntilMs)).at(-1);
   const steps = entry && moment ? machineSteps(entry, moment) : [];
   return {
     events,
@@ -67,6 +70,7 @@ export function* machineEventsView(
     later: matching.length - start - events.length,
     firstSequence: matching[0]?.sequence ?? null,
     moment,
+    waits: query.event === undefined ? null : waitSentences(waits ?? 'unknown'),
     steps: steps.filter(
       ({ member }) => !member || member.memberId === (query.member ?? member.memberId),
     ),

@@ -38,6 +38,7 @@ const REMOVAL_EVENTS: Partial<Record<DecisionCause, (RemovalEvent | EarlyRemoval
 
 /** Returns the steps of the entry that `moment` follows, the group's first. */
 export function machineSteps(entry: JournalEntry, { event, members }: Moment): MachineStep[] {
+  if (entry.cause === 'waits changed') return [];
   const changes = event?.changes ?? [];
   const { state } = entry;
   // A new group passes through its initial state within the decision that creates it.

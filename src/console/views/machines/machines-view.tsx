@@ -13,6 +13,7 @@ import { EventList, HistoryNotices } from './event-list.tsx';
 import { MachineDiagram } from './machine-diagram.tsx';
 import { MomentDetails } from './moment-details.tsx';
 import { ReplayControls } from './replay-controls.tsx';
+import { StepWaits } from './step-waits.tsx';
 import { journalTimeline, shardTimeline } from './timeline.ts';
 import { TransitionList } from './transition-list.tsx';
 
@@ -82,6 +83,7 @@ function Inspector({
       : timeline.steps.toSorted((a, b) => Number(a.from === a.to) - Number(b.from === b.to));
   return (
     <div ref={root} class="split">
+      {hasHistory && !isShard && <StepWaits sentences={data?.waits ?? undefined} />}
       <div class="machine">
         <Card
           title={title}
@@ -107,9 +109,11 @@ function Inspector({
               <TransitionList steps={steps} moment={chosen.length > 0 ? null : data?.moment} />
             ) : (
               <p class="muted padded">
-                {hasHistory
-                  ? 'Select an event, an arrow or a state to see its XState event, guard and actions.'
-                  : 'Headgate keeps no history of this machine. Select an arrow or a state to see its XState event, guard and actions.'}
+                {timeline.shown && !isShard
+                  ? 'No machine took a transition at this event.'
+                  : hasHistory
+                    ? 'Select an event, an arrow or a state to see its XState event, guard and actions.'
+                    : 'Headgate keeps no history of this machine. Select an arrow or a state to see its XState event, guard and actions.'}
               </p>
             )}
           </ScrollArea>

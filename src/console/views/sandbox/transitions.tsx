@@ -29,7 +29,8 @@ export function Transitions({ charts, lastAction, children }: Props) {
   last.current =
     useResource('machine-events', { group: SANDBOX_GROUP, event, member }).data ?? last.current;
   const history = last.current;
-  const events = history?.events.filter(({ atMs }) => atMs >= (lastAction?.atMs ?? 0)) ?? [];
+  const events =
+    history?.events.filter(({ atMs, isWait }) => !isWait && atMs >= (lastAction?.atMs ?? 0)) ?? [];
 
   function chart(machine: LiveMachine, name: 'group' | 'member') {
     const { states, shown } = journalTimeline(machine, history, parameters);
