@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import type { JournalResponse } from '../../src/admin/views.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import type { HostPort } from '../../src/lib/host-port.ts';
@@ -110,7 +111,12 @@ describe('a drain in a LevelDB store', function () {
     const released = await releasedMainFile();
     const journal = async () => {
       const response = await fetch(`http://${admin}/groups/g/journal`);
-      return ((await response.json()) as { entries: unknown[] }).entries;
+      const { entries } = (await response.json()) as JournalResponse;
+      // The last release does not read the waits.
+      return entries.map(({ events, ...entry }) => ({
+        ...entry,
+        events: events?.filter(({ type }) => type !== 'waitsChanged'),
+      }));
     };
     let running = await serve('upgraded', released);
     const connection = await ClientConnection.open(running.address, { clientId: 'test' });
