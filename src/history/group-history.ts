@@ -68,7 +68,17 @@ export class GroupHistory {
     if (processNames !== undefined) named.processNames = processNames;
     named.events = events;
     this.#shutdownRequester ??= shutdownRequesterIn(named);
-    if (change.before === change.after) return named;
+    if (change.before !== change.after) this.#addGroupChanges(named, events, change);
+    if (this.#openRebalance === undefined) waits?.forget(entry.groupId);
+    else {
+      const changed = waits?.record(named, change, this.#names);
+      if (changed !== undefined) events.push(changed);
+    }
+    return named;
+  }
+
+  /** @param events The events of `named`, which each step reads and extends. */
+  #addGroupChanges(named: UnwordedEntry, events: JournalEvent[], change: GroupChange): void {
     recordFailures(this.failures, named, change, this.#settings);
     recordStaticLeave(this.failures, named, change, this.#names);
     events.push(...this.#groupEvents(named, change));
@@ -77,12 +87,6 @@ export class GroupHistory {
     for (const measured of this.pauses.takeMeasured())
       events.push({ type: 'pauseMeasured', ...measured });
     this.#isFirstChange = false;
-    if (this.#openRebalance === undefined) waits?.forget(entry.groupId);
-    else {
-      const changed = waits?.record(named, change, this.#names);
-      if (changed !== undefined) events.push(changed);
-    }
-    return named;
   }
 
   pauseContext(groupId: string, group: Group | undefined): PauseContext {

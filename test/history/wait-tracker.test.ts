@@ -59,6 +59,18 @@ describe('the waits of a rebalance', () => {
     ]);
   });
 
+  it('follow a decision that changes no record, such as the end of the initial delay', async () => {
+    const group = await RecordedGroup.start({ initialRebalanceDelayMs: 3_000 });
+    group.followWaits();
+    await group.join(1);
+    expect(latest(group)).to.deep.equal(['Waiting for more members to join.']);
+    await group.run(5);
+    const index = group.entries.findIndex(({ cause }) => cause === 'initial delay over');
+    expect(sentencesOf(group.entries)[index]).to.deep.equal([
+      'Waiting for the next target assignment.',
+    ]);
+  });
+
   it('name a silent receiver in the words of the live diagnosis, not the holder', async () => {
     const group = await stable(1);
     await group.join(2);

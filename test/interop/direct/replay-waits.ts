@@ -74,6 +74,8 @@ async function drainToBusyReceiver(app: DirectApplication, gateway: Coordinator,
 }
 
 async function scaleOut(app: DirectApplication, gateway: Coordinator, rollout: Rollout) {
+  // The digest waits for the output to end.
+  await app.feed(0);
   await app.cluster.client.call('produce', { topic: app.input, ...STATE });
   await app.digest(STATE.count);
   await rollout.start({ epoch: 0, isKillable: true, options: { blocked: 'standbys' } });

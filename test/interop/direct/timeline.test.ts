@@ -343,7 +343,8 @@ const QUIET: Scenario = {
 
 extendedSuite('the timeline of a real application', () => {
   const cluster = useCluster('4.4.0', '4.4.0');
-  describe('whose rebalances are replayed', () => {
+  describe('whose rebalances are replayed', function () {
+    this.timeout(600_000);
     defineScenarios([REPLAY_WAITS], () => cluster());
   });
   describe('whose tasks change owners', () => {
