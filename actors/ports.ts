@@ -247,6 +247,8 @@ export type DecisionCause =
   | 'tasks paused'
   /** No decision: Headgate is stopping, and the group's tasks have run until now. */
   | 'coordinator stopped'
+  /** No decision: the history has seen a wait of a rebalance begin, end or change. */
+  | 'waits changed'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'
   | 'rebalance'

@@ -25,6 +25,7 @@ import { recordFailures, recordStaticLeave } from './record-failures.ts';
 import type { PauseContext } from './restoration-report.ts';
 import { describeRemoval, findTrigger, isWarmupStep, removalCause } from './triggers.ts';
 import { unfinishedDrainEvents } from './unfinished-drains.ts';
+import type { WaitTracker } from './wait-tracker.ts';
 
 type MutableEntry = { -readonly [Key in keyof UnwordedEntry]: UnwordedEntry[Key] };
 
@@ -56,7 +57,7 @@ export class GroupHistory {
     this.#settings = settings;
   }
 
-  record(entry: UnwordedEntry, change: GroupChange): UnwordedEntry {
+  record(entry: UnwordedEntry, change: GroupChange, waits?: WaitTracker): UnwordedEntry {
     const { groupEpoch, assignmentEpoch, state } = entry;
     this.latest = { groupEpoch, assignmentEpoch, state };
     const events = this.#memberEvents(entry, change);
@@ -68,7 +69,17 @@ export class GroupHistory {
     if (processNames !== undefined) named.processNames = processNames;
     named.events = events;
     this.#shutdownRequester ??= shutdownRequesterIn(named);
-    if (change.before === change.after) return named;
+    if (change.before !== change.after) this.#addGroupChanges(named, events, change);
+    if (this.#openRebalance === undefined) waits?.forget(entry.groupId);
+    else {
+      const changed = waits?.record(named, change, this.#names);
+      if (changed !== undefined) events.push(changed);
+    }
+    return named;
+  }
+
+  /** @param events The events of `named`, which each step reads and extends. */
+  #addGroupChanges(named: UnwordedEntry, events: JournalEvent[], change: GroupChange): void {
     recordFailures(this.failures, named, change, this.#settings);
     recordStaticLeave(this.failures, named, change, this.#names);
     events.push(...this.#groupEvents(named, change));
@@ -77,7 +88,6 @@ export class GroupHistory {
     for (const measured of this.pauses.takeMeasured())
       events.push({ type: 'pauseMeasured', ...measured });
     this.#isFirstChange = false;
-    return named;
   }
 
   pauseContext(groupId: string, group: Group | undefined): PauseContext {

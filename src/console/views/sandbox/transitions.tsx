@@ -32,7 +32,8 @@ export function Transitions({ charts, lastAction, children }: Props) {
   last.current = resource.data ?? last.current;
   const isLoading = resource.data === undefined && resource.error === undefined;
   const history = last.current;
-  const events = history?.events.filter(({ atMs }) => atMs >= (lastAction?.atMs ?? 0)) ?? [];
+  const events =
+    history?.events.filter(({ atMs, isWait }) => !isWait && atMs >= (lastAction?.atMs ?? 0)) ?? [];
 
   function chart(machine: LiveMachine, name: 'group' | 'member') {
     const { states, shown } = journalTimeline(machine, history, parameters);
