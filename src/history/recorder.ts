@@ -109,7 +109,6 @@ export class HistoryRecorder implements JournalPort {
 
   close(): void {
     this.#waits?.close();
-    this.#waits = undefined;
     this.#cancelPoll?.();
     this.#live = undefined;
   }

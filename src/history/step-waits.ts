@@ -22,7 +22,8 @@ export function* stepWaits(
 ): Work<StepWaits[]> {
   const result: StepWaits[] = [];
   let waits: StepWaits = 'unknown';
-  for (const entry of entries) {
+  for (const [index, entry] of entries.entries()) {
+    if (hasLostEntries(entries[index - 1], entry)) waits = 'unknown';
     const isComplete = incompleteUntilMs === null || entry.atMs > incompleteUntilMs;
     waits = isComplete ? waitsAfter(entry, waits) : 'unknown';
     result.push(entry.protocol === 'classic' ? 'idle' : waits);
@@ -47,6 +48,15 @@ export function* withWaits(
     ...entry,
     waits: waitSentences(steps[earlier.length + index] as StepWaits),
   }));
+}
+
+/** A crash of Headgate loses its latest entries without a record, so only the next entry shows the loss. */
+function hasLostEntries(previous: JournalEntry | undefined, entry: JournalEntry): boolean {
+  if (previous === undefined) return false;
+  const { events = [], groupEpoch, state } = entry;
+  const bumps = events.filter(({ type }) => type === 'epochBumped').length;
+  const transition = events.find((event) => event.type === 'stateChanged');
+  return groupEpoch - bumps > previous.groupEpoch || (transition?.from ?? state) !== previous.state;
 }
 
 function waitsAfter({ events, state }: JournalEntry, before: StepWaits): StepWaits {

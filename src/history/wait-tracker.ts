@@ -23,6 +23,7 @@ const SAMPLE_INTERVAL_MS = 1_000;
 const SAMPLE_MS_PER_ITEM = 0.2;
 /** After this many changes without a decision, the group is sampled, so that it cannot fill the journal. */
 const POLLED_CHANGES_MAX = 20;
+const FAILURE = 'Failed to find the waits of a rebalance';
 
 export type WaitSource = {
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs' | 'after' | 'soon'>;
@@ -57,6 +58,7 @@ export class WaitTracker {
   readonly #groups = new Map<string, Tracked>();
   /** Set from the scheduling of a poll until its end. */
   #cancelPoll: (() => void) | undefined;
+  #isClosed = false;
 
   constructor(source: WaitSource, write: (entry: UnwordedEntry) => void, log: Pick<Log, 'warn'>) {
     this.#source = source;
@@ -83,7 +85,13 @@ export class WaitTracker {
     this.#groups.set(groupId, tracked);
     this.#schedulePoll();
     if (isLarge(group)) return isNewState ? update(tracked, [], true) : undefined;
-    const waits = runToCompletion(this.#source.find({ group, transient }, names, atMs));
+    let waits: readonly Wait[] = [];
+    try {
+      waits = runToCompletion(this.#source.find({ group, transient }, names, atMs));
+    } catch (err) {
+      // The entry must keep its other events, from which past assignments are reconstructed.
+      this.#log.warn({ err, groupId }, FAILURE);
+    }
     return update(tracked, waits, false);
   }
 
@@ -92,13 +100,15 @@ export class WaitTracker {
     this.#groups.delete(groupId);
   }
 
+  /** Ends the poll. The decisions that the shards still commit keep getting their waits. */
   close(): void {
+    this.#isClosed = true;
     this.#groups.clear();
     this.#cancelPoll?.();
   }
 
   #schedulePoll(): void {
-    if (this.#groups.size === 0) return;
+    if (this.#isClosed || this.#groups.size === 0) return;
     this.#cancelPoll ??= this.#source.clock.after(POLL_INTERVAL_MS, () => {
       void this.#slicer.run(this.#pollAll()).then(() => {
         this.#cancelPoll = undefined;
@@ -112,7 +122,7 @@ export class WaitTracker {
       try {
         yield* this.#poll(groupId, tracked);
       } catch (err) {
-        this.#log.warn({ err, groupId }, 'Failed to find the waits of a rebalance');
+        this.#log.warn({ err, groupId }, FAILURE);
       }
       yield;
     }
@@ -120,8 +130,11 @@ export class WaitTracker {
 
   *#poll(groupId: string, tracked: Tracked): Work<void> {
     const { clock } = this.#source;
+    if (this.#groups.get(groupId) !== tracked) return;
     const view = this.#source.view(groupId);
-    if (view === undefined || clock.monotonicMs() < tracked.nextPollAtMs) return;
+    // A target's entry can be written after its shard has been unloaded.
+    if (view === undefined) return this.forget(groupId);
+    if (clock.monotonicMs() < tracked.nextPollAtMs) return;
     const { group } = view;
     const { decision } = tracked;
     if (!isSamePlan(group, decision)) return;

@@ -28,6 +28,7 @@ export class RecordedGroup {
   apiVersion = 1;
   /** Overrides the client id of member N. */
   readonly clientIds = new Map<number, string>();
+  onWarning = (fields: object, _text: string): unknown => expect(fields).to.equal(undefined);
   #joins = 0;
 
   private constructor(settings: HarnessOptions['settings'] = {}) {
@@ -59,7 +60,7 @@ export class RecordedGroup {
         },
       },
       settings: this.harness.routerOptions.settings,
-      log: { warn: (fields) => expect(fields).to.equal(undefined) },
+      log: { warn: (fields, text) => this.onWarning(fields, text) },
     });
   }
 

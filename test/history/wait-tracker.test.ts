@@ -206,6 +206,72 @@ describe('the waits of a rebalance', () => {
     expect(page?.waits).to.deep.equal(latest(group));
   });
 
+  it('are not carried past the entries that a crash of Headgate has lost', async () => {
+    const group = await stable(1);
+    await group.join(2);
+    await group.run(1);
+    const { length } = group.entries;
+    expect(latest(group)?.[0]).to.equal('Waiting for orders-1-t1 to revoke 3 tasks.');
+    await group.run(3);
+    group.entries.length = length;
+    await group.reload();
+    await group.run(30, { lag: 0 });
+    group.recorder.recordStop();
+    expect(group.entries.at(-1)).to.include({ cause: 'coordinator stopped', state: 'Stable' });
+    expect(latest(group)).to.deep.equal([UNKNOWN]);
+  });
+
+  it('follow the decisions that are committed while Headgate stops, without a poll', async () => {
+    const group = await stable(1);
+    await group.join(2);
+    group.recorder.close();
+    await group.run(1);
+    expect(latest(group)?.[0]).to.equal('Waiting for orders-1-t1 to revoke 3 tasks.');
+    const { length } = group.entries;
+    await group.harness.clock.advance(20_000);
+    expect(group.entries).to.have.length(length);
+  });
+
+  it('are no longer looked for if the last entry was written after the shard had moved', async () => {
+    const group = await stable(1, 0, false);
+    let polls = 0;
+    group.recorder.followWaits({
+      clock: group.harness.clock,
+      view: () => void polls++,
+      *find() {
+        yield;
+        return [];
+      },
+    });
+    await group.join(2);
+    await group.harness.clock.advance(10_000);
+    expect(polls).to.equal(1);
+  });
+
+  it('cost an entry none of its other events if they cannot be found', async () => {
+    async function scaleOut(isBroken: boolean) {
+      const group = await stable(1, 0, false);
+      const warnings: string[] = [];
+      group.onWarning = (_, text) => warnings.push(text);
+      if (isBroken) {
+        group.recorder.followWaits({
+          clock: group.harness.clock,
+          view: (groupId) => group.harness.router.view(groupId),
+          find: () => expect.fail('a fault in the diagnosis'),
+        });
+      }
+      await group.join(2);
+      const sentences = latest(group);
+      await group.run(4);
+      return { entries: withoutWaits(group.entries), sentences, warnings: [...new Set(warnings)] };
+    }
+    expect(await scaleOut(true)).to.deep.equal({
+      entries: (await scaleOut(false)).entries,
+      sentences: ['Waiting for heartbeats of the members that have yet to reach the new epoch.'],
+      warnings: ['Failed to find the waits of a rebalance'],
+    });
+  });
+
   it('add at most a quarter to the journal of a rollout, in either store', async () => {
     async function rollout(followsWaits: boolean) {
       const group = await RecordedGroup.start({ numWarmupReplicas: 2, numStandbyReplicas: 1 });
