@@ -91,6 +91,7 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
   const loadsMs = loadTimes(entries, loadedAtMs);
   const downtimes: Downtime[] = [];
   let nextLoad = 0;
+  let knownUntilMs = firstMs;
   for (const [index, entry] of entries.entries()) {
     let formerEpoch = entry.groupEpoch;
     for (const event of entry.events ?? []) {
@@ -98,6 +99,8 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
       if (event.type === 'memberRemoved') identities.set(event.member.memberId, event.member);
       measured.read(event);
     }
+    // A change of waits is no sign that tasks ran. It often records that their owner is silent.
+    if (entry.cause !== 'waits changed') knownUntilMs = entry.atMs;
     const nextMs = entries[index + 1]?.atMs ?? Number.POSITIVE_INFINITY;
     for (
       let endMs = loadsMs[nextLoad];
@@ -105,7 +108,7 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
       endMs = loadsMs[++nextLoad]
     )
       if (endMs >= entry.atMs)
-        downtimes.push({ startMs: entry.atMs, endMs, openUntilMs: measured.openUntilMs() });
+        downtimes.push({ startMs: knownUntilMs, endMs, openUntilMs: measured.openUntilMs() });
     const previous = entries[index - 1] ?? entry;
     if (formerEpoch > previous.groupEpoch)
       holes.push({ startMs: previous.atMs, endMs: entry.atMs });

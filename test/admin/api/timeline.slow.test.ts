@@ -222,6 +222,21 @@ describe('the timeline of a group', () => {
       expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal(['0-38 unknown']);
     });
 
+    it('does not take the entry that records its silence for a sign that it ran', async () => {
+      const { group, from } = await settled();
+      group.followWaits();
+      await group.join(3);
+      group.members.delete(2);
+      await group.run(2);
+      const decidedAtMs = group.entries.findLast(({ cause }) => cause !== 'waits changed')?.atMs;
+      await group.run(20);
+      expect(group.entries.at(-1)?.cause).to.equal('waits changed');
+      await restart(group);
+      const { rows } = await timelineOf(group, `from=${from}`);
+      const unknown = rows.map(({ parts }) => parts.findLast(({ kind }) => kind === 'unknown'));
+      expect(unknown.map((part) => part?.startMs)).to.deep.equal(rows.map(() => decidedAtMs));
+    });
+
     it('does not show a restoration that the journal lacks as running', async () => {
       const { group, from } = await settled();
       await group.run(100);
