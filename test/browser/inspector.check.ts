@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import type { MachinesResponse } from '../../src/admin/api/types.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -29,13 +29,15 @@ describe('state machine inspector', () => {
   const transitions = () => page.getByRole('list', { name: 'Transitions' }).getByRole('listitem');
   const expectRow = (text: RegExp) => expectCount(transitions().filter({ hasText: text }), 1);
   const button = (name: string) => page.getByRole('button', { name, exact: true });
-  const boxOf = async (selector: string) =>
-    (await page.locator(selector).boundingBox()) ?? expect.fail(`${selector} is not visible`);
+  // A chart is drawn again when the window changes, and has no box in between.
+  const visibleBox = (locator: Locator) =>
+    waitFor(`${locator} to be visible`, async () => (await locator.boundingBox()) ?? undefined);
+  const boxOf = (selector: string) => visibleBox(page.locator(selector));
 
   /** Expects a step to begin with this sentence, all of which is in the window and uncovered. */
   async function expectWait(sentence: string): Promise<void> {
     const first = waits().locator('.cause').filter({ hasText: sentence });
-    const { y, height } = (await first.boundingBox()) ?? expect.fail('No sentence');
+    const { y, height } = await visibleBox(first);
     const area = await boxOf('.waits');
     expect(y).to.be.at.least(Math.max(0, area.y));
     expect(y + height).to.be.at.most(
