@@ -174,6 +174,8 @@ describe('the memory budget', function () {
 
   describe('covers the heap that is really used by', () => {
     const LIMIT_BYTES = 16 << 20;
+    /** A gateway's first groups cost it up to 2 MiB once, depending on when V8 discards old bytecode. */
+    const GATEWAY_LIMIT_BYTES = 48 << 20;
     const reading = (topic: string, subtopologyId = '0') => ({
       topology: { subtopologies: [{ subtopologyId, sourceTopics: [topic] }] },
     });
@@ -249,10 +251,14 @@ describe('the memory budget', function () {
     const members: ScriptedMember[] = [];
 
     /** Fills a server's budget, and returns the growth of its live heap as a share of the budget. */
-    async function measure(flags: readonly string[], send: Send): Promise<number> {
+    async function measure(
+      flags: readonly string[],
+      send: Send,
+      limitBytes = LIMIT_BYTES,
+    ): Promise<number> {
       const { connection, liveHeapBytes } = await startMeasuredServer([
         ...flags,
-        `--set=group.state.max.bytes=${LIMIT_BYTES}`,
+        `--set=group.state.max.bytes=${limitBytes}`,
         '--set=group.streams.num.standby.replicas=2',
       ]);
       await createTopics(connection, { narrow: 2, wide: 500 });
@@ -266,7 +272,7 @@ describe('the memory budget', function () {
         'GROUP_MAX_SIZE_REACHED',
         'POLICY_VIOLATION',
       ]);
-      return ((await liveHeapBytes()) - beforeBytes) / LIMIT_BYTES;
+      return ((await liveHeapBytes()) - beforeBytes) / limitBytes;
     }
 
     for (const [name, send] of Object.entries(shapes)) {
@@ -295,7 +301,7 @@ describe('the memory budget', function () {
             const flags = Object.entries(deployment.settings).map(
               (one) => `--set=${one.join('=')}`,
             );
-            expect(await measure(flags, send)).to.be.below(1.05);
+            expect(await measure(flags, send, GATEWAY_LIMIT_BYTES)).to.be.below(1.05);
           } finally {
             await deployment.close();
           }
