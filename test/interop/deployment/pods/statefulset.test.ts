@@ -205,7 +205,7 @@ extendedSuite('the StatefulSet that drains on a Kubernetes cluster, with large s
     await setPolicy('OrderedReady');
     // The controller would otherwise wait for minReadySeconds before it stops a pod.
     await cluster.shell(
-      `kubectl wait ${SET} --for='jsonpath={.status.availableReplicas}=3' --timeout=2m`,
+      `kubectl wait ${SET} --for='jsonpath={.status.availableReplicas}=${PODS}' --timeout=2m`,
     );
     const stopMs = Date.now();
     await cluster.shell(`kubectl scale ${SET} --replicas=0`);
