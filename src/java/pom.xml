@@ -5,7 +5,7 @@
 
   <groupId>io.headgate</groupId>
   <artifactId>headgate-streams</artifactId>
-  <version>0.9.2</version>
+  <version>0.10.0</version>
   <name>Headgate direct mode for Kafka Streams</name>
   <licenses>
     <license>

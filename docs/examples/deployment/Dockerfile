@@ -1,5 +1,5 @@
 # Build from the root of a clone:
-#   docker build -f docs/examples/deployment/Dockerfile -t headgate:0.9.2 .
+#   docker build -f docs/examples/deployment/Dockerfile -t headgate:0.10.0 .
 ARG NODE_VERSION=26
 
 # The full image has the C++ compiler and the Node.js headers that the re2 package may need.

@@ -97,7 +97,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: headgate
-          image: "registry.example.com/headgate:0.9.2"
+          image: "registry.example.com/headgate:0.10.0"
           env:
             - name: NAMESPACE
               valueFrom:

@@ -20,7 +20,7 @@
     <dependency>
       <groupId>io.headgate</groupId>
       <artifactId>headgate-streams</artifactId>
-      <version>0.9.2</version>
+      <version>0.10.0</version>
     </dependency>
     <!-- The version is that of Kafka's own slf4j-api. -->
     <dependency>

@@ -1,6 +1,6 @@
 # Adds the script that renews Headgate's token for Amazon MSK. Build Headgate's image first, and then:
-#   docker build -t aws-iam/headgate:0.9.2 docs/examples/deployment/aws-iam
-ARG HEADGATE_IMAGE=headgate:0.9.2
+#   docker build -t aws-iam/headgate:0.10.0 docs/examples/deployment/aws-iam
+ARG HEADGATE_IMAGE=headgate:0.10.0
 
 FROM ${HEADGATE_IMAGE}
 USER root
