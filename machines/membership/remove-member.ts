@@ -1,6 +1,18 @@
 /**
- * The one path by which a member is removed from a group. The table in
- * docs/internals/architecture.md#removal-of-a-member says who sends each event, and on what evidence.
+ * The one path by which a member is removed from a group. These files in `machines/` send the events,
+ * on this evidence:
+ *
+ * - `LEAVE`: a leave request (`heartbeat/leave.ts`).
+ * - `FENCED`: a heartbeat with an invalid epoch (`heartbeat/heartbeat.ts`).
+ * - `SESSION_EXPIRED`: no heartbeat (`heartbeat/timeouts.ts`), which counts sooner if the process has
+ *   restarted (`membership/predecessor.ts`).
+ * - `REBALANCE_TIMEOUT`: an unconfirmed revocation (`heartbeat/timeouts.ts`).
+ * - `DISCONNECTED`: the process has closed all its connections (`takeover/closed-connections.ts`).
+ * - `SILENT`: no heartbeat from the whole process (`takeover/silent-processes.ts`).
+ * - `REPLACED`: the restarted thread joins (`membership/predecessor.ts`, or `membership/restarted-thread.ts`
+ *   with an unmovable store without a changelog), a join has the member's instance id
+ *   (`membership/replace-member.ts`), or a static canary returns with an earlier topology
+ *   (`membership/absent-members.ts`).
  */
 
 import {

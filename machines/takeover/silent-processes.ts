@@ -7,7 +7,10 @@
  * - A process is *heard* when a heartbeat of one of its members is accepted. It is *overdue* after two
  *   heartbeat intervals without one.
  * - A *disturbance* is anything that can silence a live process, such as an unreachable broker or a
- *   stall of Headgate. Every periodic *check* of the group looks for a disturbance.
+ *   stall of Headgate. Further disturbances are a member's new connection, a migration, a load of the
+ *   group, a failed write, a step of the clock, a change of the timeout or the interval, the silence of
+ *   more than half of the processes, and those in `src/app/reachability.ts`. Every periodic *check* of
+ *   the group looks for a disturbance.
  * - An *obstacle* is a reason why a process stays beyond the timeout. `takeover-obstacles.ts` lists the
  *   obstacles.
  * - An overdue process is *presumed dead* if its silence has no other explanation than a failure.

@@ -159,6 +159,10 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
    * Deletes an empty group's descriptions and then calls `removeGroup`, which must fail if the
    * group has members.
    *
+   * In standalone mode, a member that joins meanwhile keeps the group alive and is asked for the
+   * description. In gateway mode, the join waits for the deletion to end, and gets a retriable error
+   * after five seconds.
+   *
    * @returns The result of `removeGroup`, a shard error, or GROUP_DELETION_FAILED if the plugin
    *   fails.
    */

@@ -94,6 +94,11 @@ export class PauseAdoption {
   /**
    * Returns a new pause for each task, dated back to when its restoration must have begun.
    *
+   * After an application's start, the pause counts from the first assignment. After a restart or
+   * failover of Headgate, it counts from the load of the group, because the previous instance has counted
+   * the time before. Any other pause counts from the last change of the owner's tasks if that was recent,
+   * or else from the report.
+   *
    * @param chooseAccount Gets the previous rebalance's account if that rebalance assigned the tasks.
    */
   datePauses(

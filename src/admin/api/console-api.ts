@@ -312,7 +312,10 @@ export class ConsoleApi {
     return { bootstrapAddress, ...(await slicer.run(this.#groups.list(search, limit))) };
   }
 
-  /** Builds a view, which stops as soon as its client has gone. */
+  /**
+   * Builds a view, which stops as soon as its client has gone. If another instance has relayed the
+   * request, the view stops after 10 s at the latest.
+   */
   async #respond(
     signal: AbortSignal,
     view: (slicer: RequestSlicer) => Promise<object>,

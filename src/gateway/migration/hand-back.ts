@@ -23,6 +23,12 @@ type Expected = { readonly member: Member; heardAtMs: number; upstreamId?: strin
  * Returns a group of classic members to the cluster. The members rejoin upstream while the
  * placeholder keeps the rebalance open, so that the leader sees who owns every task. See
  * docs/internals/mixed-groups.md#hand-back.
+ *
+ * 1. The gateway stores the phase HandingBack and opens the upstream group to classic members.
+ * 2. The members are asked to rejoin, and their joins are forwarded without a member id, so that they
+ *    keep their tasks.
+ * 3. The placeholder does not rejoin. This keeps the upstream rebalance open until every member has arrived.
+ * 4. The placeholder leaves, the cluster elects a leader, and the gateway deletes its streams group.
  */
 export class HandBack {
   /** True once the wait for members has ended. Those that have not rejoined are being fenced. */

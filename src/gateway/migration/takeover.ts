@@ -1,4 +1,14 @@
-/** Moves a running classic group to the gateway. See docs/internals/mixed-groups.md#takeover. */
+/**
+ * Moves a running classic group to the gateway. See docs/internals/mixed-groups.md#takeover.
+ *
+ * 1. The gateway holds the group's new requests, waits for those that it has forwarded, and checks for
+ *    blockers again.
+ * 2. It stores the members with their ids, generation and tasks, in the phase TakingOver. It answers
+ *    their heartbeats itself, and also forwards them, so that their upstream sessions outlast a slow store.
+ * 3. The placeholder joins the upstream group. The members never see the rebalance that this starts.
+ * 4. The gateway removes the members from the upstream group and closes that group to classic members.
+ * 5. It stores the phase Hosted and releases the held requests.
+ */
 
 import type { TakeoverRequest } from '../../../machines/migration/commands.ts';
 import type { ApiError } from '../../../machines/model/errors.ts';

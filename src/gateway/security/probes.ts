@@ -44,6 +44,18 @@ const PROBE_MEMBER = { generationId: -1, memberId: 'headgate-authorization-probe
  * Determines a client's rights by sending probes on the client's own upstream connection. A probe
  * is a harmless request that needs the right in question. The right counts as allowed only if the
  * broker could not have sent the response before its ACL check.
+ *
+ * - READ on a group: Heartbeat from a member that does not exist.
+ * - DESCRIBE on a group: FindCoordinator.
+ * - DELETE on a group: OffsetDelete without topics.
+ * - WRITE on a transactional id, if a commit's group is denied: TxnOffsetCommit for an invalid topic.
+ * - DESCRIBE or READ on a topic: Metadata.
+ * - CREATE on a topic: CreateTopics with `validateOnly`, which `member-topic-creator.ts` sends.
+ * - DESCRIBE on the cluster: DescribeCluster.
+ * - A group's authorized operations: DescribeGroups, or one probe per operation if the broker is not
+ *   the group's coordinator.
+ * - DESCRIBE_CONFIGS: DescribeConfigs.
+ * - ALTER_CONFIGS: IncrementalAlterConfigs with `validateOnly` and no changes, or else DescribeCluster.
  */
 export class Probes {
   readonly #link: ClientLink;

@@ -316,7 +316,10 @@ export class GroupObserver {
     for (const [shard, groupIds] of unexplained) await this.#readDepartures(shard, groupIds);
   }
 
-  /** The Kafka store loads a shard's whole journal for a read, and caches only the latest shards. */
+  /**
+   * Reads from the journal how a shard's stopped groups have stopped, as each new owner of the shard must.
+   * The Kafka store loads a shard's whole journal for a read, and caches only the latest shards.
+   */
   async #readDepartures(shard: InspectedShard, groupIds: readonly string[]): Promise<void> {
     const { coordinator, journal, clock } = this.#deps;
     for (const groupId of groupIds) {
