@@ -5,7 +5,7 @@ import { MarkdownPages } from './support/markdown-pages.ts';
 import { projectRoot } from './support/oracle.ts';
 
 const SOURCE_PATH = /(?<![\w./-])(?:src|machines|actors|workers|test|bench|docs|\.ci)\/[\w./-]*/g;
-const CITATION = /\bdocs\/[a-z/-]+\.md(?:#[a-z0-9-]+)?/g;
+const CITATION = /\bdocs\/[A-Za-z/-]+\.md(?:#[a-z0-9-]+)?/g;
 
 /** The pages that lead from nothing to production, in order. */
 const ADOPTION_PATH = [

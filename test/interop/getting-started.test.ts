@@ -34,8 +34,8 @@ describe('docs/getting-started.md', function () {
   steps.splice(
     steps.findIndex((step) => step.includes('groups drain')),
     0,
-    'headgate groups why word-count --json\n',
-    'headgate groups why word-count --steps\n',
+    'npx headgate groups why word-count --json\n',
+    'npx headgate groups why word-count --steps\n',
     "grep 'Active tasks' quickstart-data/second.log | tail -n 1\n",
   );
   steps.splice(-1, 0, 'cat quickstart-data/second.log\n');

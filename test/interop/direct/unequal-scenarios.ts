@@ -15,10 +15,11 @@ const WAIT = { timeoutMs: 120_000, pause: () => sleep(500) };
 export const CLASSIC = { protocol: 'classic', config: { 'session.timeout.ms': 6_000 } };
 
 /** The topics `in` and `in2` of an application. */
-class Inputs {
+export class Inputs {
   readonly #app: DirectApplication;
   readonly #counts = new Map<string, number>();
-  #written = 0;
+  /** The number of records that have been written with each key. */
+  readonly written: Record<string, number> = {};
 
   private constructor(app: DirectApplication) {
     this.#app = app;
@@ -41,19 +42,32 @@ class Inputs {
   async write(): Promise<void> {
     for (const [topic, count] of this.#counts) {
       for (let partition = 0; partition < count; partition++) {
-        const fields = { topic, partition, key: `${topic}-${partition}`, count: RECORDS };
+        const key = `${topic}-${partition}`;
+        const fields = { topic, partition, key, count: RECORDS };
         await this.#app.cluster.client.call('produce', { ...fields, now: true });
-        this.#written += RECORDS;
+        this.written[key] = (this.written[key] ?? 0) + RECORDS;
       }
     }
   }
 
   /** Expects one output record for each input record, and under the shape `merge` its count. */
   async expectOutput(isCounted = true): Promise<void> {
-    const { records, keys } = await this.#app.digest(this.#written);
+    const total = Object.values(this.written).reduce((sum, count) => sum + count, 0);
+    const { records, keys } = await this.#app.digest(total);
     const broken = Object.keys(keys).filter((key) => isCounted && !keys[key]?.steps);
-    expect({ records, broken }).to.deep.equal({ records: this.#written, broken: [] });
+    expect({ records, broken }).to.deep.equal({ records: total, broken: [] });
   }
+}
+
+/** Starts instances of the shape `merge` on inputs that have records in four partitions and in one. */
+export async function startOnUnequalInputs(
+  app: DirectApplication,
+  names: readonly string[] = ['a', 'b'],
+): Promise<Inputs> {
+  const inputs = await Inputs.create(app, 4, 1);
+  await inputs.write();
+  await Promise.all(names.map((name) => app.start(name)));
+  return inputs;
 }
 
 /** @param drains False for clients before 4.4, whose stateful tasks cannot be drained. */
@@ -64,9 +78,7 @@ export function unequalInputs(id: string, drains = true): Scenario {
     options: { ...EOS, shape: 'merge', in2: `${id}-in2` },
     flags: ['--set', 'group.streams.num.standby.replicas=1'],
     async run(app, { admin }) {
-      const inputs = await Inputs.create(app, 4, 1);
-      await inputs.write();
-      await Promise.all([app.start('a'), app.start('b')]);
+      const inputs = await startOnUnequalInputs(app);
       await inputs.expectOutput();
       await app.settled(2);
       const isSafe = async () => {
@@ -113,17 +125,23 @@ export function resetPolicies(id: string): Scenario {
   };
 }
 
+/** One input of a running application of the shape `union` grows, and all partitions get records. */
+export async function growOneInput(app: DirectApplication): Promise<Inputs> {
+  const inputs = await Inputs.create(app, 2, 2);
+  await inputs.write();
+  await app.start('a');
+  await inputs.expectOutput(false);
+  await inputs.grow(app.input, 4);
+  await inputs.write();
+  return inputs;
+}
+
 export const GROWN_INPUT: Scenario = {
   id: 'grown',
   title: 'reads the partitions that one of two inputs gains while the application runs',
   options: { shape: 'union', in2: 'grown-in2', config: { 'max.task.idle.ms': 1_000 } },
   async run(app) {
-    const inputs = await Inputs.create(app, 2, 2);
-    await inputs.write();
-    await app.start('a');
-    await inputs.expectOutput(false);
-    await inputs.grow(app.input, 4);
-    await inputs.write();
+    const inputs = await growOneInput(app);
     await inputs.expectOutput(false);
   },
 };

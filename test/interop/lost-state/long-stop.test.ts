@@ -17,13 +17,9 @@ import {
 } from '../../support/kafka/secure-cluster.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
 import { everyKey, RoundApplication, type Variant } from './round-application.ts';
+import { longStop, SHORT_RETENTION } from './scenarios.ts';
 import { type ConcurrentTest, concurrently, useSite } from './site.ts';
 
-const SHORT_RETENTION = {
-  'offsets.retention.minutes': 1,
-  'offsets.retention.check.interval.ms': 1_000,
-};
-const REPARTITIONED_COUNT = { shape: 'dsl', base: 'count', edits: ['repartition'] };
 const DIRECT: Variant = { mode: 'direct', guarantee: 'exactly-once' };
 const GATEWAY: Variant = { mode: 'gateway', guarantee: 'at-least-once' };
 
@@ -32,26 +28,6 @@ for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
     this.timeout(300_000);
     const site = useSite({ version, settings: SHORT_RETENTION });
 
-    const offsetsOf = (app: RoundApplication) =>
-      app.cluster.client.call('offsets', { group: app.id, kind: 'consumer' }) as Promise<object>;
-
-    /** Runs an application without a changelog, and waits until the brokers have expired its offsets. */
-    async function outlastRetention(app: RoundApplication): Promise<void> {
-      const stateless = new RoundApplication(`${app.id}-copy`, site(), GATEWAY, {
-        shape: 'stateless',
-      });
-      try {
-        await stateless.createTopics();
-        await stateless.start('a');
-        await stateless.process([1]);
-        await stateless.stopAll();
-        const hasExpired = async () => Object.keys(await offsetsOf(stateless)).length === 0;
-        await stateless.waitFor('the expiry', hasExpired);
-      } finally {
-        await stateless.stop();
-      }
-    }
-
     function test(
       title: string,
       variant: Variant,
@@ -59,19 +35,17 @@ for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
     ): ConcurrentTest {
       const id = `${afterStop ? 'reset' : variant.mode}-${version.replaceAll('.', '')}`;
       async function run(): Promise<void> {
-        const app = new RoundApplication(id, site(), variant, REPARTITIONED_COUNT);
+        let offsets = {};
+        const scenario = longStop(async (app) => {
+          await afterStop?.(app);
+          offsets = await app.offsets();
+        });
+        const app = new RoundApplication(id, site(), variant, scenario.version);
         try {
           await app.createTopics();
-          await app.start('a');
-          await app.process([1, 2]);
-          await app.expectValues(everyKey(1, 2));
-          await app.stopAll();
-          await afterStop?.(app);
-          const offsets = await offsetsOf(app);
-          await outlastRetention(app);
-          expect(await offsetsOf(app)).to.deep.equal(offsets);
-          await app.write([3]);
-          await app.start('a');
+          await scenario.cause(app);
+          expect(await app.offsets()).to.deep.equal(offsets);
+          await scenario.carryOn(app);
           await app.commitsEnd();
           await app.expectValues(everyKey(1, 2, 3));
           expect(app.events('uncaught')).to.deep.equal([]);

@@ -1,7 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
 import {
   DirectApplication,
@@ -22,8 +21,10 @@ export const KEYS: readonly string[] = Array.from({ length: 12 }, (_, index) => 
 const DAY_MS = 86_400_000;
 const WAIT_MS = 100_000;
 
+/** Kafka's two protocols, and Headgate without and with the Java library. */
+export type CoordinatorKind = 'classic' | 'streams' | 'gateway' | 'direct';
 export type Variant = {
-  readonly mode: 'gateway' | 'direct';
+  readonly mode: CoordinatorKind;
   readonly guarantee: 'at-least-once' | 'exactly-once';
 };
 /** The values of each key in a topic, in order. A key without records is absent. */
@@ -51,7 +52,8 @@ export class RoundApplication extends DirectApplication {
   /** The options of `StreamsApp.java` with which instances start from now on. */
   version: Options;
   readonly guarantee: Variant['guarantee'];
-  readonly #site: Site;
+  readonly isOnHeadgate: boolean;
+  readonly site: Site;
   readonly #partitions: number;
   readonly #options: Options;
   /** The JVM of each instance that has been started and not closed. */
@@ -59,24 +61,40 @@ export class RoundApplication extends DirectApplication {
   readonly #ownJvms: LoadClient[] = [];
 
   constructor(id: string, site: Site, { mode, guarantee }: Variant, version: Options = {}) {
+    const isOnHeadgate = mode === 'gateway' || mode === 'direct';
+    const bootstrap = isOnHeadgate ? site.coordinator.bootstrap : site.cluster.brokers;
     const config = {
       ...(guarantee === 'exactly-once'
         ? { ...EXACTLY_ONCE, ...LONG_TRANSACTIONS }
         : { 'commit.interval.ms': 1_000 }),
-      ...(mode === 'gateway' && withoutLibrary(site.coordinator.bootstrap)),
+      ...(mode !== 'direct' && withoutLibrary(bootstrap)),
     };
-    const options = { config, in2: `${id}-in2`, out2: `${id}-out2` };
+    const protocol = mode === 'classic' ? 'classic' : 'streams';
+    const options = { config, protocol, in2: `${id}-in2`, out2: `${id}-out2` };
     super(id, site.cluster, site.coordinator, options);
     this.#options = options;
     this.version = version;
     this.guarantee = guarantee;
-    this.#site = site;
+    this.isOnHeadgate = isOnHeadgate;
+    this.site = site;
     this.#partitions = version.tasks ?? PARTITIONS;
   }
 
   /** The instances that have been started and not closed, including those that have failed. */
   get instances(): readonly string[] {
     return [...this.#instances.keys()];
+  }
+
+  /** The lines that the JVMs have logged about this application. */
+  get log(): readonly string[] {
+    const mention = new RegExp(`(?<![\\w-])${this.id}-`);
+    return [this.cluster.client, ...this.#ownJvms].flatMap(({ log }) =>
+      log.filter((line) => mention.test(line)),
+    );
+  }
+
+  jvmOf(name: string): LoadClient {
+    return this.#instances.get(name) ?? expect.fail(`${this.id} has no instance ${name}`);
   }
 
   /** Creates topics that keep their records, whatever the timestamps. */
@@ -108,7 +126,7 @@ export class RoundApplication extends DirectApplication {
     this.#instances.set(name, client);
     this.#ownJvms.push(client);
     const cluster = { ...this.cluster, client };
-    const app = new DirectApplication(this.id, cluster, this.#site.coordinator, this.#options);
+    const app = new DirectApplication(this.id, cluster, this.site.coordinator, this.#options);
     await app.start(name, this.#optionsOf(name));
   }
 
@@ -131,7 +149,12 @@ export class RoundApplication extends DirectApplication {
   /** Closes all instances, also those that have failed, and waits until the group is empty. */
   async stopAll(): Promise<void> {
     await Promise.all(this.instances.map((name) => this.close(name)));
-    await this.group('no members', ({ state }) => state === 'Empty');
+    if (this.isOnHeadgate) await this.group('no members', ({ state }) => state === 'Empty');
+    else
+      await this.waitFor('no members', async () => {
+        const groups = await this.cluster.client.call('groups', {});
+        return (groups as Record<string, { state: string }>)[this.id]?.state === 'Empty';
+      });
   }
 
   /** Waits until an instance is a member, or a thread of the application has failed. */
@@ -184,14 +207,19 @@ export class RoundApplication extends DirectApplication {
 
   /** Waits until the end of an input is committed on the brokers. */
   async commitsEnd(topic = this.input): Promise<void> {
-    const { client } = this.cluster;
-    const ends = await client.call('endOffsets', { topic });
-    await this.waitFor(`the commit of ${topic}`, async () => {
-      const fields = { group: this.id, kind: 'consumer' };
-      const offsets = (await client.call('offsets', fields)) as Record<string, number>;
-      const committed = (ends as number[]).map((_, index) => offsets[`${topic}-${index}`] ?? 0);
-      return isDeepStrictEqual(committed, ends);
-    });
+    await this.waitFor(`the commit of ${topic}`, () => this.hasCommittedEnd(topic));
+  }
+
+  async hasCommittedEnd(topic = this.input): Promise<boolean> {
+    const ends = (await this.cluster.client.call('endOffsets', { topic })) as number[];
+    const offsets = await this.offsets();
+    return ends.every((end, partition) => (offsets[`${topic}-${partition}`] ?? 0) === end);
+  }
+
+  /** Returns the offsets that are committed on the brokers, by partition. */
+  async offsets(): Promise<Readonly<Record<string, number>>> {
+    const fields = { group: this.id, kind: 'consumer' };
+    return (await this.cluster.client.call('offsets', fields)) as Record<string, number>;
   }
 
   /** Reads the committed records of a topic to its end, once it has at least this many. */
@@ -207,7 +235,7 @@ export class RoundApplication extends DirectApplication {
 
   /** Runs `headgate` with these arguments against the site, and returns its status and output. */
   async command(...args: readonly string[]): Promise<{ code: unknown; output: string }> {
-    const environment = { HEADGATE_ADMIN: this.#site.coordinator.admin };
+    const environment = { HEADGATE_ADMIN: this.site.coordinator.admin };
     const child = new HeadgateProcess(args, [], mainFile, environment);
     const code = await child.exited;
     return { code, output: [...child.out, ...child.err].join('\n') };

@@ -6,7 +6,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Options } from '../../support/direct/direct-application.ts';
-import { KEYS, type RoundApplication, recordCount } from './round-application.ts';
+import { everyKey, KEYS, RoundApplication, recordCount } from './round-application.ts';
 
 type Steps = (app: RoundApplication) => Promise<void>;
 
@@ -25,7 +25,7 @@ export type Scenario = {
   readonly finish?: Steps;
 };
 
-const COUNT = { shape: 'dsl', base: 'count' };
+export const COUNT = { shape: 'dsl', base: 'count' };
 const REPARTITIONED_COUNT = { ...COUNT, edits: ['repartition'] };
 /** The keys that get a record between the deletion of a changelog and the drain. */
 export const EARLY_KEYS = KEYS.slice(0, 4);
@@ -41,9 +41,13 @@ async function restartWithFourthRound(app: RoundApplication): Promise<void> {
   await app.write([4]);
 }
 
-/** Starts `b` on an empty disk, drains `a`, and closes it if the drain calls that safe. */
-async function drainToEmptyDisk(app: RoundApplication, timeout: string): Promise<void> {
+/** Starts `b` on an empty disk, and closes `a`. On Headgate, a drain must first call that safe. */
+export async function drainToEmptyDisk(app: RoundApplication, timeout: string): Promise<void> {
   await app.start('b');
+  if (!app.isOnHeadgate) {
+    await app.close('a');
+    return;
+  }
   await app.joinsOrFails('b');
   const drain = ['drain', app.id, '--client-id', `${app.id}-a`, '--timeout', timeout];
   if ((await app.command('groups', ...drain)).code === 0) await app.close('a');
@@ -201,3 +205,46 @@ export const READ_REPARTITION: Scenario = {
   },
   carryOn: restartWithFourthRound,
 };
+
+/** With these settings, a broker keeps the offsets of an empty group for a minute instead of a week. */
+export const SHORT_RETENTION = {
+  'offsets.retention.minutes': 1,
+  'offsets.retention.check.interval.ms': 1_000,
+};
+
+/** The broker must have a {@link SHORT_RETENTION}. */
+export function longStop(afterStop?: (app: RoundApplication) => Promise<unknown>): Scenario {
+  return {
+    id: 'expired',
+    title: 'a stop outlasts the retention of offsets',
+    version: REPARTITIONED_COUNT,
+    async cause(app) {
+      await app.start('a');
+      await app.process([1, 2]);
+      await app.expectValues(everyKey(1, 2));
+      await app.stopAll();
+      await afterStop?.(app);
+      await outlastRetention(app);
+    },
+    async carryOn(app) {
+      await app.write([3]);
+      await app.start('a');
+    },
+  };
+}
+
+/** Runs an application without a changelog, and waits until the brokers have expired its offsets. */
+async function outlastRetention({ id, site }: RoundApplication): Promise<void> {
+  const variant = { mode: 'gateway', guarantee: 'at-least-once' } as const;
+  const stateless = new RoundApplication(`copy-${id}`, site, variant, { shape: 'stateless' });
+  try {
+    await stateless.createTopics();
+    await stateless.start('a');
+    await stateless.process([1]);
+    await stateless.stopAll();
+    const hasExpired = async () => Object.keys(await stateless.offsets()).length === 0;
+    await stateless.waitFor('the expiry', hasExpired);
+  } finally {
+    await stateless.stop();
+  }
+}

@@ -6,12 +6,11 @@ import { HeadgateProcess, mainFile } from '../../support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import type { LoadClient } from '../../support/kafka/load-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
+import type { CoordinatorKind } from '../lost-state/round-application.ts';
 import type { Site } from './site.ts';
 
 const WAIT_MS = 180_000;
 
-/** The first two are Kafka's own coordinators, and the other two are Headgate's modes. */
-export type Coordinator = 'classic' | 'streams' | 'gateway' | 'direct';
 /** `RowsApp.java` derives a store's kind from its name. */
 export type Store =
   | ('plain' | 'patient' | 'window' | 'session' | 'versioned')
@@ -21,7 +20,7 @@ export type Rows = Readonly<Record<string, string>>;
 export type ByStore<T> = Readonly<Partial<Record<Store, T>>>;
 
 export type Variant = {
-  readonly coordinator?: Coordinator;
+  readonly coordinator?: CoordinatorKind;
   readonly guarantee?: 'at_least_once' | 'exactly_once_v2';
   /** The release of Kafka Streams. */
   readonly version?: string;

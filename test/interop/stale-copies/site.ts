@@ -9,14 +9,15 @@ import { LoadClient } from '../../support/kafka/load-client.ts';
 import { oracleScript, type RealBroker, run, startKafka } from '../../support/oracle.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
 
-const BROKER_SETTINGS = {
+/** The log cleaner runs every second. */
+export const FAST_CLEANER = {
   'log.cleaner.backoff.ms': 1_000,
   // The cleaner clears this buffer for each partition, and the default has 128 MB.
   'log.cleaner.dedupe.buffer.size': 2_000_000,
   'log.cleaner.io.buffer.size': 65_536,
   'log.index.size.max.bytes': 65_536,
-  'auto.create.topics.enable': 'false',
 };
+const BROKER_SETTINGS = { ...FAST_CLEANER, 'auto.create.topics.enable': 'false' };
 const JVM_OPTIONS = [
   '-Xmx1g',
   '-Dorg.slf4j.simpleLogger.log.io.headgate=info',

@@ -3,8 +3,9 @@ import { startDirectClient } from '../../support/direct/direct-application.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import type { LoadClient } from '../../support/kafka/load-client.ts';
 import { oracleScript, run } from '../../support/oracle.ts';
+import type { CoordinatorKind } from '../lost-state/round-application.ts';
 import { useSite } from '../lost-state/site.ts';
-import type { CoordinatorKind, Setting } from './store-application.ts';
+import type { Setting } from './store-application.ts';
 
 type SettingOf = (id: string, coordinator: CoordinatorKind, version?: string) => Promise<Setting>;
 

@@ -8,13 +8,15 @@ import {
 } from '../../support/direct/direct-application.ts';
 import { readJournal, waitForResponse } from '../../support/kafka/lag-api.ts';
 import { DrainingProcess, type ProcessOptions } from '../direct/draining-process.ts';
-import { RoundApplication, type Values } from '../lost-state/round-application.ts';
+import {
+  type CoordinatorKind,
+  RoundApplication,
+  type Values,
+} from '../lost-state/round-application.ts';
 import type { ConcurrentTest, Site } from '../lost-state/site.ts';
 
 export const KEYS: readonly string[] = Array.from({ length: 100 }, (_, index) => `k${index}`);
 
-/** Kafka's two protocols, and Headgate without and with the Java library. */
-export type CoordinatorKind = 'classic' | 'streams' | 'gateway' | 'direct';
 /** Where a scenario runs. The release of Kafka Streams and the library must be those of the site's JVM. */
 export type Setting = Pick<ProcessOptions, 'version' | 'jar'> & {
   readonly id: string;
@@ -61,10 +63,12 @@ export class StoreApplication extends RoundApplication {
     const config = {
       'commit.interval.ms': 1_000,
       ...(coordinator !== 'direct' && withoutLibrary(bootstrap)),
+      // By default, a classic group uses a warm-up only after ten minutes.
+      ...(coordinator === 'classic' && { 'probing.rebalance.interval.ms': 60_000 }),
       ...options.config,
     };
     const protocol = coordinator === 'classic' ? 'classic' : 'streams';
-    const variant = { mode: 'direct', guarantee: 'at-least-once' } as const;
+    const variant = { mode: coordinator, guarantee: 'at-least-once' } as const;
     super(id, site, variant, { shape: 'stores', protocol, ...options, config });
     this.#setting = setting;
     this.#tasks = options.tasks ?? PARTITIONS;
@@ -90,10 +94,6 @@ export class StoreApplication extends RoundApplication {
     } finally {
       await Promise.all([app.stop(), ...app.#processes.map((process) => process.kill())]);
     }
-  }
-
-  get isOnHeadgate(): boolean {
-    return ['gateway', 'direct'].includes(this.#setting.coordinator);
   }
 
   /** Starts an instance in a JVM that drains on SIGTERM, as the manual's recipe does. */
