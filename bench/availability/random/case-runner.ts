@@ -26,6 +26,7 @@ import type { FaultStep, Observation } from './observation.ts';
 import type { Lane } from './overlapping/events.ts';
 import { Fleet } from './overlapping/fleet.ts';
 import { readRemovals } from './overlapping/live-removals.ts';
+import { findRefusals } from './overlapping/refusals.ts';
 import { RowTable } from './overlapping/row-table.ts';
 import { awaitHealth, runEvents } from './overlapping/run-events.ts';
 import { readSilentRemovals } from './silent-removals.ts';
@@ -237,6 +238,8 @@ export class CaseRunner {
     const observations = [...run.observations];
     const verdict = judge(spec, observations);
     const failures = [error, journalError].flatMap((text) => text ?? []);
+    if (spec.headgateFault.kind === 'overlapping')
+      failures.push(...findRefusals(this.logDir, spec.id));
     const violations = [...verdict.violations, ...failures];
     for (const violation of violations) run.log(violation);
     const hasFailed = violations.length > 0 || voidReason !== undefined;
