@@ -29,3 +29,7 @@ export const DELIVERY_TIMEOUT_MS = 120_000;
 export const POLL_INTERVAL_MS_MAX = 300_000;
 /** Once no fault is left, a task has output within a session or a transaction timeout, and a handover. */
 export const RESUME_MS_MAX = 90_000;
+/** The timeout of a drain among overlapping faults. */
+export const DRAIN_TIMEOUT_S = 90;
+/** Such a drain ends within this time if nothing holds it up. */
+export const DRAIN_MS_MAX = 30_000;

@@ -104,6 +104,13 @@ export type EventStep = {
   readonly isAimed?: boolean;
 };
 
+/** A drain among overlapping events has ended after this time, and its instance is not safe. */
+export type FailedDrain = OfInstance & {
+  readonly type: 'drainFailed';
+  readonly lengthMs: number;
+  readonly message: string;
+};
+
 /** What an application has observed, or what was done to it. Only the removals come from Headgate's reports. */
 export type Observation =
   | Close
@@ -117,16 +124,11 @@ export type Observation =
   | Rows
   | Revocation
   | EventStep
+  | FailedDrain
   /** Another Headgate instance owns the group's shard, after the fault of its owner that began at `faultAt`. */
   | { readonly type: 'shardMoved'; readonly at: number; readonly faultAt: number }
   /** The thread begins a record that takes this long. */
   | (OfThread & { readonly type: 'slowRecord'; readonly lengthMs: number })
-  /** A drain among overlapping events has ended after this time, and its instance is not safe. */
-  | (OfInstance & {
-      readonly type: 'drainFailed';
-      readonly lengthMs: number;
-      readonly message: string;
-    })
   /** A record has begun to keep the thread from polling. */
   | (OfThread & { readonly type: 'blocked' })
   | (OfThread & { readonly type: 'open'; readonly task: string })

@@ -215,22 +215,6 @@ describe('the causes that the judge of overlapping events requires', () => {
       ).to.contain('Task 0_1 had no output for 121000 ms');
     });
   });
-
-  it('rejects a drain that fails without a fault or slow records', () => {
-    const failed: Observation = {
-      type: 'drainFailed',
-      lengthMs: 90_000,
-      message: 'It timed out.',
-      ...on('a', 300),
-    };
-    expect(violationsOf([failed, ...fault('broker kill any', 100, 160)])).to.contain(
-      'The drain of a failed without a fault. It timed out.',
-    );
-    expect(violationsOf([failed, ...fault('broker kill any', 100, 170)])).to.equal('');
-    expect(violationsOf([failed, { type: 'slowRecord', lengthMs: 600, ...on('a', 290) }])).to.equal(
-      '',
-    );
-  });
 });
 
 describe('the summary of overlapping faults', () => {

@@ -7,6 +7,8 @@ const LANE_MS = 300_000;
 /** A JVM is silent for less than the session timeout, even with a heartbeat interval before and after. */
 export const SHORT_SILENCE_MS_MAX = 30_000;
 export const JVMS_MIN = 3;
+/** An aimed fault that has seen no revocation for this long strikes all the same. */
+export const AIM_MS_MAX = 30_000;
 /** An event's length is drawn from one of these ranges. The inner bounds are timeouts of the clients, the brokers and Headgate. */
 const LENGTH_RANGES_MS = [
   [500, 3000],

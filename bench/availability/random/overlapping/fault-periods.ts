@@ -38,3 +38,8 @@ export function subtractPeriods(period: Period, others: readonly Period[]): Peri
   }
   return from < period.to ? [...rest, { from, to: period.to }] : rest;
 }
+
+/** Returns how much of a period none of the others covers. */
+export function uncoveredMs(period: Period, others: readonly Period[]): number {
+  return subtractPeriods(period, others).reduce((sum, { from, to }) => sum + to - from, 0);
+}

@@ -1,9 +1,9 @@
-/** Finds the tasks and the drains that stood still although no fault was left. */
+/** Finds the tasks that stood still although no fault was left. */
 
 import { type ApplicationCase, tasksOf } from '../application-case.ts';
-import { RESUME_MS_MAX, SESSION_TIMEOUT_MS } from '../limits.ts';
+import { RESUME_MS_MAX } from '../limits.ts';
 import type { Observation, Output } from '../observation.ts';
-import { findFaultPeriods, overlaps, type Period, subtractPeriods } from './fault-periods.ts';
+import { findFaultPeriods, type Period, subtractPeriods, uncoveredMs } from './fault-periods.ts';
 import type { Fault } from './find-faults.ts';
 
 /**
@@ -33,36 +33,11 @@ export function findStalledTasks(
       .flatMap((gap) => {
         const work = findWork(events, findOwners(task, gap, events));
         return subtractPeriods(gap, faults).flatMap((calm) => {
-          const idleMs = subtractPeriods(calm, work).reduce(
-            (sum, { from, to }) => sum + to - from,
-            0,
-          );
+          const idleMs = uncoveredMs(calm, work);
           const text = `Task ${task} had no output for ${idleMs} ms without a fault or slow records.`;
           return idleMs > RESUME_MS_MAX ? { at: calm.to, text } : [];
         });
       });
-  });
-}
-
-/**
- * A drain may fail during or just after a fault, while a thread works off slow records, or if its
- * instance has only just started.
- */
-export function findFailedDrains(events: readonly Observation[]): Fault[] {
-  const hindrances = [...findFaultPeriods(events), ...findWork(events)];
-  return events.flatMap((event) => {
-    if (event.type !== 'drainFailed') return [];
-    const { name, at, lengthMs, message } = event;
-    const period = { from: at - lengthMs - SESSION_TIMEOUT_MS, to: at };
-    const isNew = events.some(
-      (start) =>
-        start.type === 'start' &&
-        start.name === name &&
-        start.at <= at &&
-        start.at >= at - SESSION_TIMEOUT_MS,
-    );
-    if (isNew || hindrances.some((hindrance) => overlaps(hindrance, period))) return [];
-    return { at, text: `The drain of ${name} failed without a fault. ${message}` };
   });
 }
 
@@ -79,10 +54,10 @@ function findOwners(task: string, { from, to }: Period, events: readonly Observa
   return [...(holder ? [holder] : []), ...receivers].map(({ name }) => name);
 }
 
-/** Returns the times in which these instances, by default all, processed slow records instead of polling. */
-function findWork(events: readonly Observation[], names?: readonly string[]): Period[] {
+/** Returns the times in which these instances processed slow records instead of polling. */
+function findWork(events: readonly Observation[], names: readonly string[]): Period[] {
   return events
     .filter((event) => event.type === 'slowRecord')
-    .filter(({ name }) => names?.includes(name) ?? true)
+    .filter(({ name }) => names.includes(name))
     .map(({ at, lengthMs }) => ({ from: at, to: at + lengthMs }));
 }

@@ -3,8 +3,9 @@ import { errorMessage } from '../../../../machines/lib/error-message.ts';
 import type { Testbed } from '../../testbed.ts';
 import type { ApplicationCase } from '../application-case.ts';
 import type { Addresses, CaseRun, Hosting } from '../case-run.ts';
+import { DRAIN_TIMEOUT_S } from '../limits.ts';
 import { JVMS_MIN, type OverlappingEvent } from './events.ts';
-import { DRAIN_TIMEOUT_S, Jvm, type Phase } from './jvm.ts';
+import { Jvm, type Phase } from './jvm.ts';
 
 /** A JVM is heard again in this time, so that the silences of two events do not add up. */
 const REST_MS = 10_000;

@@ -3,10 +3,9 @@ import type { Host } from '../../host.ts';
 import type { Testbed } from '../../testbed.ts';
 import type { ApplicationCase } from '../application-case.ts';
 import { type Addresses, type CaseRun, RESTORE_RATES } from '../case-run.ts';
+import { DRAIN_TIMEOUT_S } from '../limits.ts';
 import { SHORT_SILENCE_MS_MAX } from './events.ts';
 import { Links, type Peer } from './links.ts';
-
-export const DRAIN_TIMEOUT_S = 90;
 
 export type Phase = 'setup' | 'events' | 'healed';
 

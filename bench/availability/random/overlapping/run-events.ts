@@ -8,14 +8,12 @@ import { waitFor } from '../../../../test/support/wait-for.ts';
 import type { CaseRun } from '../case-run.ts';
 import type { Deployment } from '../headgate-faults.ts';
 import { findBroker, strikeBroker } from './broker-events.ts';
-import { type Lane, nameOf, type OverlappingEvent } from './events.ts';
+import { AIM_MS_MAX, type Lane, nameOf, type OverlappingEvent } from './events.ts';
 import type { Fleet } from './fleet.ts';
 import { findHosts, strikeHeadgate, watchShards } from './headgate-events.ts';
 
 /** The diagnosis remembers a failing instance for ten minutes. */
 const HEALTH_WAIT = { timeoutMs: 660_000, pause: () => sleep(2000) };
-/** An aimed fault that has seen no revocation for this long strikes all the same. */
-const AIM_MS_MAX = 30_000;
 const REQUEST_MS_MAX = 5000;
 /** This outlasts several faults of Headgate in a row. */
 const REQUEST_WAIT = { timeoutMs: 420_000, pause: () => sleep(1000) };

@@ -5,6 +5,7 @@ import type { ApplicationCase } from '../application-case.ts';
 import type { Verdict } from '../judge.ts';
 import { isTaskLoss, type Observation } from '../observation.ts';
 import type { StoredCase } from '../stored-case.ts';
+import { findCauseOfFailure } from './failed-drains.ts';
 import { findFaultPeriods, type Period } from './fault-periods.ts';
 import type { Harm } from './find-faults.ts';
 import { findTenures, tenureAt } from './tenures.ts';
@@ -40,6 +41,9 @@ export function summarizeBatch(cases: readonly JudgedCase[], tally: Tally): void
     const events = observations.filter(({ type }) => type !== 'output').sort((a, b) => a.at - b.at);
     return { spec, events, revocations: findRevocations(spec, events) };
   });
+  for (const { events } of groups)
+    for (const drain of events.filter((event) => event.type === 'drainFailed'))
+      tally.count(`failed drains: ${findCauseOfFailure(drain, events) ?? 'no cause'}`);
   const first = groups[0]?.events ?? [];
   for (const event of first) if (event.type === 'eventBegins') tally.count(`events: ${event.kind}`);
   for (const { from, to, isAimed } of findFaultPeriods(first)) {
