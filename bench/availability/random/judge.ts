@@ -176,7 +176,7 @@ class Judge {
     const text = `Promise 1: ${name} was removed for a silence that no kill, freeze or cut explains.`;
     const hasTimeout = this.#spec.hasTakeoverTimeout || !this.#isOverlapping;
     this.#violate(removal, text, hasTimeout ? cause && 'takeoverTimeout' : undefined);
-    if (isRefutedByOutput(removal, this.#outputs))
+    if (isRefutedByOutput(removal, cause, this.#outputs))
       this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
     if (cause?.type !== 'freeze') return;
     for (const task of view.tasksOn(name)) this.#takenAt.set(task, this.#takenAt.get(task) ?? at);

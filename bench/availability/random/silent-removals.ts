@@ -68,10 +68,23 @@ export function findCauseOfSilence(
   });
 }
 
-/** Whether a process had output while it supposedly wrote nothing. It may wake up after the last measurement. */
-export function isRefutedByOutput(removal: SilentRemoval, outputs: readonly Output[]): boolean {
+/**
+ * Whether a process had output while it supposedly wrote nothing. It may wake up after the last measurement.
+ * The output of a later run of its instance has the same name, but does not count.
+ *
+ * @param cause What {@link findCauseOfSilence} has found.
+ */
+export function isRefutedByOutput(
+  removal: SilentRemoval,
+  cause: Observation | undefined,
+  outputs: readonly Output[],
+): boolean {
   if (!removal.citesChangelogs) return false;
-  const [from, to] = [removal.at - NO_WRITES_MS_MIN, removal.at - WAKE_UP_MS_MAX];
+  const endedAt = cause?.type === 'kill' || cause?.type === 'stopped' ? cause.at : Infinity;
+  const [from, to] = [
+    removal.at - NO_WRITES_MS_MIN,
+    Math.min(removal.at - WAKE_UP_MS_MAX, endedAt),
+  ];
   return outputs.some(({ name, at }) => name === removal.name && at > from && at < to);
 }
 

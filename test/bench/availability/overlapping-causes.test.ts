@@ -85,6 +85,16 @@ describe('the causes that the judge of overlapping events requires', () => {
     expect(violationsOf([cut, silence], STRICT)).to.contain('for a silence');
   });
 
+  it('does not take the output of a restarted instance for that of its removed process', () => {
+    const removedAfterKillAt = (seconds: number): Observation[] => [
+      { type: 'kill', ...on('a', seconds) },
+      output('a', 26.5, 0),
+      { type: 'silentRemoval', memberIds: ['m-a'], citesChangelogs: true, ...on('a', 30) },
+    ];
+    expect(violationsOf(removedAfterKillAt(10))).not.to.contain('but had output');
+    expect(violationsOf(removedAfterKillAt(27))).to.contain('but had output');
+  });
+
   it('fails a removal whose member or silence was not observed', () => {
     expect(violationsOf([{ ...removal, memberId: 'x', exception: 'sessionTimeout' }])).to.contain(
       'never seen to have the removed member x',
