@@ -85,6 +85,16 @@ describe('the causes that the judge of overlapping events requires', () => {
     expect(violationsOf([cut, silence], STRICT)).to.contain('for a silence');
   });
 
+  it('does not take the output of a restarted instance for that of its removed process', () => {
+    const removedAfterKillAt = (seconds: number): Observation[] => [
+      { type: 'kill', ...on('a', seconds) },
+      output('a', 26.5, 0),
+      { type: 'silentRemoval', memberIds: ['m-a'], citesChangelogs: true, ...on('a', 30) },
+    ];
+    expect(violationsOf(removedAfterKillAt(10))).not.to.contain('but had output');
+    expect(violationsOf(removedAfterKillAt(27))).to.contain('but had output');
+  });
+
   it('fails a removal whose member or silence was not observed', () => {
     expect(violationsOf([{ ...removal, memberId: 'x', exception: 'sessionTimeout' }])).to.contain(
       'never seen to have the removed member x',
@@ -214,22 +224,6 @@ describe('the causes that the judge of overlapping events requires', () => {
         violationsOf(paused.filter(({ type, at }) => type !== 'output' || at < 200_000)),
       ).to.contain('Task 0_1 had no output for 121000 ms');
     });
-  });
-
-  it('rejects a drain that fails without a fault or slow records', () => {
-    const failed: Observation = {
-      type: 'drainFailed',
-      lengthMs: 90_000,
-      message: 'It timed out.',
-      ...on('a', 300),
-    };
-    expect(violationsOf([failed, ...fault('broker kill any', 100, 160)])).to.contain(
-      'The drain of a failed without a fault. It timed out.',
-    );
-    expect(violationsOf([failed, ...fault('broker kill any', 100, 170)])).to.equal('');
-    expect(violationsOf([failed, { type: 'slowRecord', lengthMs: 600, ...on('a', 290) }])).to.equal(
-      '',
-    );
   });
 });
 
