@@ -398,6 +398,17 @@ describe('group administration through a gateway', () => {
     expect(await server.run('delete-internal-topics n --execute'), io.errors).to.equal(0);
   });
 
+  it("names the way out if the brokers' own coordinator has another streams group", async () => {
+    await server.stopped('o', changelogs('o-s-changelog'));
+    const other = { groupId: 'other', protocolType: 'streams', groupType: 'streams' };
+    const listed = [{ ...other, groupState: 'Stable' }];
+    cluster.broker(1).on('ListGroups', () => ({ groups: listed }));
+    await expectRefusal(server, 'o', 'The streams group "other" is listed, but Headgate does not');
+    expect(io.errors).to.contain('kafka-topics.sh');
+    listed.pop();
+    expect(await server.run('delete-internal-topics o --execute'), io.errors).to.equal(0);
+  });
+
   it('deletes no topic that a classic group reads, may read or may own', async () => {
     await server.stopped('b-v2', changelogs('b-v2-s-changelog'));
     subscribe('reader', 'b-v2-s-changelog');

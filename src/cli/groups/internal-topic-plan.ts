@@ -126,6 +126,10 @@ async function otherObjections(
     try {
       objections.push(await objectionOf(client, other, { ...options, groupId }));
     } catch (error) {
+      if (error instanceof ClientError && error.error === 'GROUP_ID_NOT_FOUND')
+        throw failure(
+          `The streams group ${JSON.stringify(other.groupId)} is listed, but Headgate does not have it. Unless it has just been deleted, it uses the brokers' own coordinator. Delete the topics with kafka-topics.sh instead (docs/reference/cli.md#deleting-internal-topics).`,
+        );
       throw error instanceof ClientError || error instanceof CommandError
         ? failure(error.message)
         : error;
