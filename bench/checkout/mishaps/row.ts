@@ -8,9 +8,10 @@ export const COLUMNS: Readonly<Record<CoordinatorKind, string>> = {
   gateway: 'Gateway',
   direct: 'Direct mode',
 };
-export const VERDICTS = ['right', 'stops', 'wrong', 'does not apply'] as const;
+/** The verdicts of a run, from the best to the worst. */
+export const VERDICTS = ['right', 'stops', 'wrong'] as const;
 
-export type Verdict = (typeof VERDICTS)[number];
+export type Verdict = (typeof VERDICTS)[number] | 'does not apply';
 export type Cell = {
   readonly verdict: Verdict;
   /** What the run has shown, such as the message of a stop or a wrong result. */
@@ -22,9 +23,16 @@ export type PlayCell = (coordinator: CoordinatorKind, applicationId: string) => 
 export type Row = {
   readonly id: string;
   readonly title: string;
+  /** How often each cell runs, by default once. The cell has the worst verdict. */
+  readonly runs?: number;
   /** Prepares a run of the row with these application ids. Its cells then run at the same time. */
   prepare(rig: Rig, applicationIds: readonly string[]): Promise<PlayCell>;
 };
+
+/** Returns a row whose outcome depends on a race, so that one lucky run must not decide it. */
+export function race(row: Row): Row {
+  return { ...row, runs: 3 };
+}
 
 /** Turns the title of a test's scenario, which completes a sentence, into the title of a row. */
 export function capitalize(text: string): string {

@@ -16,7 +16,7 @@ import {
 } from '../../../test/interop/stores/scenarios.ts';
 import { countsUpTo, KEYS, type Setting } from '../../../test/interop/stores/store-application.ts';
 import { compare } from './judge.ts';
-import type { Cell, Row } from './row.ts';
+import { type Cell, type Row, race } from './row.ts';
 
 function storeRow(id: string, title: string, play: (setting: Setting) => Promise<Cell>): Row {
   return {
@@ -62,14 +62,16 @@ function copyRow(id: string, title: string, scenario: Scenario, store: Store = '
 export const STORES: readonly Row[] = [
   unloggedRow('static'),
   unloggedRow('dynamic'),
-  storeRow(
-    'shared-database',
-    'An application with a store in a shared database scales out',
-    async (setting) => {
-      const { database, rounds } = await scaleOutWithCustomStore(setting, { isShared: true });
-      if (database === null) throw new Error('The database was not read.');
-      return compare(database, Object.fromEntries(KEYS.map((key) => [key, rounds])));
-    },
+  race(
+    storeRow(
+      'shared-database',
+      'An application with a store in a shared database scales out',
+      async (setting) => {
+        const { database, rounds } = await scaleOutWithCustomStore(setting, { isShared: true });
+        if (database === null) throw new Error('The database was not read.');
+        return compare(database, Object.fromEntries(KEYS.map((key) => [key, rounds])));
+      },
+    ),
   ),
 ];
 
@@ -88,12 +90,12 @@ export const STALE_COPIES: readonly Row[] = [
   copyRow('killed', 'A kill sets a store back to before expired tombstones', killedInstance),
   copyRow(
     'longer-changelog',
-    'An old disk returns after a reset, and the new changelog is longer',
-    recreatedChangelog('reset', 600),
+    'An old disk returns after its changelog was created again, and that is longer',
+    recreatedChangelog('accept-loss', 600),
   ),
   copyRow(
     'shorter-changelog',
-    'An old disk returns after a reset, and the new changelog is shorter',
-    recreatedChangelog('reset', 20),
+    'An old disk returns after its changelog was created again, and that is shorter',
+    recreatedChangelog('accept-loss', 20),
   ),
 ];

@@ -4,7 +4,7 @@ import type { Rig } from './rig.ts';
 import { COLUMNS, type Row, VERDICTS, type Verdict } from './row.ts';
 
 /** The applications mostly wait. More than this many rows would starve them on two cores. */
-const CONCURRENT_ROWS = 7;
+const CONCURRENT_ROWS = 10;
 
 /** The verdicts of a row, in the order of the columns. */
 export type Result = { readonly title: string; readonly verdicts: readonly Verdict[] };
@@ -23,21 +23,32 @@ export async function playRows(
   const failedRows = new Set<string>();
   const results: Result[] = [];
 
-  async function playRow({ id, prepare }: Row): Promise<readonly Verdict[]> {
-    const idOf = (coordinator: CoordinatorKind) => `${id}-${coordinator}`;
+  /** Returns the verdict of each coordinator, or undefined where its run has failed. */
+  async function playOnce({ id, prepare }: Row, run: number): Promise<(Verdict | undefined)[]> {
+    const idOf = (coordinator: CoordinatorKind) => `${id}-${run}-${coordinator}`;
     const preparation = prepare(rig, coordinators.map(idOf));
     const cells = coordinators.map(async (coordinator) => {
       try {
         const { verdict, evidence } = await (await preparation)(coordinator, idOf(coordinator));
         report(`${idOf(coordinator)}: ${verdict}. ${evidence}`);
-        return [verdict];
+        return verdict;
       } catch (error) {
         report(`${idOf(coordinator)}: error. ${errorMessage(error)}`);
         failedRows.add(id);
-        return [];
+        return undefined;
       }
     });
-    return (await Promise.all(cells)).flat();
+    return Promise.all(cells);
+  }
+
+  async function playRow(row: Row): Promise<readonly Verdict[]> {
+    const runs: (Verdict | undefined)[][] = [];
+    for (let run = 1; run <= (row.runs ?? 1); run++) runs.push(await playOnce(row, run));
+    return coordinators.map(
+      (_, column) =>
+        VERDICTS.findLast((verdict) => runs.some((run) => run[column] === verdict)) ??
+        'does not apply',
+    );
   }
 
   const queue = rows.entries();
@@ -56,7 +67,7 @@ export async function playRows(
 /** Formats the results and the totals of each column as a Markdown table. */
 export function formatTable(results: readonly Result[]): string {
   const headings = Object.values(COLUMNS);
-  const totals = VERDICTS.filter((verdict) => verdict !== 'does not apply').map((verdict) => [
+  const totals = VERDICTS.map((verdict) => [
     `**Total: ${verdict}**`,
     ...headings.map(
       (_, column) => results.filter(({ verdicts }) => verdicts[column] === verdict).length,

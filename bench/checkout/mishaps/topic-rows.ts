@@ -17,11 +17,11 @@ import type { Site } from '../../../test/interop/lost-state/site.ts';
 import type { Options } from '../../../test/support/direct/direct-application.ts';
 import { type Expectation, judge, type Observation } from './judge.ts';
 import type { Rig } from './rig.ts';
-import { capitalize, type Row } from './row.ts';
+import { capitalize, type Row, race } from './row.ts';
 
 /** Kafka's streams coordinator refuses every changed topology, and says so. */
 const CHANGED_TOPOLOGY = 'Topology updates are not supported';
-const LOST_CHANGELOG = /A changelog was deleted|-changelog.* (has invalid partitions|partitions?)/;
+const LOST_CHANGELOG = /A changelog was deleted|-changelog has invalid partitions/;
 
 type Details = {
   readonly cause?: RegExp;
@@ -116,19 +116,23 @@ export const CHANGED_VERSIONS: readonly Row[] = [
 
 export const LOST_TOPICS: readonly Row[] = [
   scenarioRow(losses.CHANGELOG_OF_STOPPED_GROUP, EVERY_ROUND, { cause: LOST_CHANGELOG }),
-  scenarioRow(CHANGELOG_OF_RUNNING_GROUP, RUNNING_COUNTS, { cause: LOST_CHANGELOG }),
-  scenarioRow(
-    {
-      ...CHANGELOG_OF_RUNNING_GROUP,
-      id: 'running-eos',
-      title: `${CHANGELOG_OF_RUNNING_GROUP.title}, under exactly-once`,
-    },
-    RUNNING_COUNTS,
-    { cause: LOST_CHANGELOG, guarantee: 'exactly-once' },
+  race(scenarioRow(CHANGELOG_OF_RUNNING_GROUP, RUNNING_COUNTS, { cause: LOST_CHANGELOG })),
+  race(
+    scenarioRow(
+      {
+        ...CHANGELOG_OF_RUNNING_GROUP,
+        id: 'running-eos',
+        title: `${CHANGELOG_OF_RUNNING_GROUP.title}, under exactly-once`,
+      },
+      RUNNING_COUNTS,
+      { cause: LOST_CHANGELOG, guarantee: 'exactly-once' },
+    ),
   ),
-  scenarioRow(losses.RECREATED_INPUT, everyKey(...upTo(8)), {
-    cause: /its first records may have been skipped|MissingSourceTopicException/,
-  }),
+  race(
+    scenarioRow(losses.RECREATED_INPUT, everyKey(...upTo(8)), {
+      cause: /its first records may have been skipped|MissingSourceTopicException/,
+    }),
+  ),
 ];
 
 export const RETENTION: readonly Row[] = [
@@ -164,7 +168,7 @@ export const PARTITION_COUNTS: readonly Row[] = [
   ),
   scenarioRow(gaps.GROWN_JOIN, everyKey('1|row', '2|row')),
   scenarioRow(gaps.GROWN_GLOBAL_TABLE, everyKey('1|row', '2|new')),
-  scenarioRow(gaps.GROWN_LATEST, EVERY_ROUND),
+  race(scenarioRow(gaps.GROWN_LATEST, EVERY_ROUND)),
 ];
 
 /** At-least-once may repeat results, so only the last result of each key counts. */

@@ -189,14 +189,14 @@ export class RoundApplication extends DirectApplication {
     for (const name of names) rmSync(this.#stateDirOf(name), { recursive: true, force: true });
   }
 
-  /** Writes one round for each value, by default to the first input. */
+  /** Writes one round for each value at once, by default to the first input. */
   async write(
     values: readonly (string | number)[],
     { topic = this.input, keyCount = KEYS.length, ageDays }: Round = {},
   ): Promise<void> {
     const time = ageDays === undefined ? { now: true } : { ts: -ageDays * DAY_MS, step: 0 };
-    const round = { topic, count: keyCount, keys: keyCount, ...time };
-    for (const value of values) await this.cluster.client.call('produce', { ...round, value });
+    const records = { count: values.length * keyCount, keys: keyCount, rounds: values };
+    await this.cluster.client.call('produce', { topic, ...records, ...time });
   }
 
   /** Writes rounds, and waits until the application has committed the end of their topic. */

@@ -102,7 +102,7 @@ export const CHANGELOG_OF_STOPPED_GROUP: Scenario = {
 /** The thread that writes to the deleted changelog blocks in its next commit. */
 export const CHANGELOG_OF_RUNNING_GROUP: Scenario = {
   id: 'running',
-  title: 'the changelog of a running application is deleted before a drain',
+  title: 'the changelog of a running application is deleted, and its instance is replaced',
   version: COUNT,
   async cause(app) {
     await app.startKillable('a');
