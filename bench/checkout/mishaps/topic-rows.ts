@@ -21,7 +21,9 @@ import { capitalize, type Row, race } from './row.ts';
 
 /** Kafka's streams coordinator refuses every changed topology, and says so. */
 const CHANGED_TOPOLOGY = 'Topology updates are not supported';
-const LOST_CHANGELOG = /A changelog was deleted|-changelog has invalid partitions/;
+/** Kafka notices the loss only if a producer has created the topic again, with one partition. */
+const LOST_CHANGELOG =
+  /A changelog was deleted|-changelog has (invalid|different number of) partitions/;
 
 type Details = {
   readonly cause?: RegExp;
