@@ -3,6 +3,7 @@
  * table of docs/reference/mishaps.md. The scenarios are those of the tests in test/interop.
  */
 
+import { constants } from 'node:os';
 import { Command } from 'commander';
 import { libraryJar } from '../../test/support/direct/java-library.ts';
 import { oracleSkipReason } from '../../test/support/oracle.ts';
@@ -34,5 +35,10 @@ await runBench<Flags>(command, async ({ only }) => {
   if (skipReason !== undefined) throw new Error(skipReason);
   libraryJar();
   await using rig = new Rig();
+  // A signal skips the disposal, and Ctrl-C does not reach the brokers.
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+    const exit = () => process.exit(128 + constants.signals[signal]);
+    process.on(signal, () => rig.cleanUps.disposed || rig.cleanUps.disposeAsync().finally(exit));
+  }
   console.log(formatTable(await playRows(rows, rig, console.error)));
 });

@@ -75,10 +75,14 @@ function failoverRow(id: string, title: string, migrates: boolean): Row {
 }
 
 export const FAILOVERS: readonly Row[] = [
-  failoverRow('mirrored', "An application fails over with MirrorMaker's offsets", false),
+  failoverRow(
+    'mirrored',
+    "An application without repartition topics or windows fails over with MirrorMaker's offsets",
+    false,
+  ),
   failoverRow(
     'migrated',
-    "An application migrates from the classic protocol, and later fails over with MirrorMaker's offsets",
+    'Such an application fails over after its migration from the classic protocol',
     true,
   ),
 ];

@@ -22,11 +22,10 @@ export type Observation = {
   readonly isComplete: boolean;
   /** The exceptions that have ended a thread. */
   readonly failures: readonly string[];
-  readonly log: readonly string[];
 };
 export type Expectation = {
   readonly output: Values;
-  /** Matches a message that names the cause. Without it, any failure of a thread is an error. */
+  /** Matches an exception that names the cause. Without it, any failure of a thread is an error. */
   readonly cause?: RegExp | undefined;
 };
 type Clock = { now(): number; sleep(ms: number): Promise<unknown> };
@@ -36,7 +35,7 @@ const REAL_CLOCK: Clock = { now: () => performance.now(), sleep };
 /**
  * Observes an application after its mishap until the verdict is certain.
  *
- * @throws If a thread fails, but no message names the cause.
+ * @throws If a thread fails without naming the cause, or if the application has never worked.
  */
 export async function judge(
   observe: () => Promise<Observation>,
@@ -46,8 +45,8 @@ export async function judge(
   const stallAtMs = clock.now() + STALL_MS;
   let settledAtMs: number | undefined;
   for (; ; await clock.sleep(POLL_INTERVAL_MS)) {
-    const { output, isComplete, failures, log } = await observe();
-    const message = [...failures, ...log].find((line) => expected.cause?.test(line));
+    const { output, isComplete, failures } = await observe();
+    const message = failures.find((text) => expected.cause?.test(text));
     const [failure] = failures;
     const hasWrongValue = Object.entries(output).some(
       ([key, values]) => !isSubsequence(values, expected.output[key] ?? []),
@@ -63,6 +62,7 @@ export async function judge(
       throw new Error(`A thread has failed for another reason: ${failure}`);
     if (failure !== undefined && message !== undefined && !hasWrongValue)
       return { verdict: 'stops', evidence: message.slice(0, EVIDENCE_LENGTH_MAX) };
+    if (Object.keys(output).length === 0) throw new Error('The application has never had output.');
     const cell = compare(output, expected.output);
     return isSettled ? cell : { ...cell, evidence: `It has stalled. ${cell.evidence}` };
   }

@@ -1,5 +1,6 @@
 /** The rows about stores without a changelog, shared databases, and stale copies on a disk. */
 
+import { recordCount } from '../../../test/interop/lost-state/round-application.ts';
 import {
   RowsApplication,
   type Store,
@@ -11,6 +12,7 @@ import {
   type Scenario,
 } from '../../../test/interop/stale-copies/scenarios.ts';
 import {
+  type Outcome,
   restartWithUnloggedStore,
   scaleOutWithCustomStore,
 } from '../../../test/interop/stores/scenarios.ts';
@@ -29,11 +31,18 @@ function storeRow(id: string, title: string, play: (setting: Setting) => Promise
   };
 }
 
+/** These mishaps change values. A missing record only shows that the wait for it has timed out. */
+function complete<T extends Outcome>(outcome: T): T {
+  const missing = outcome.rounds * KEYS.length - recordCount(outcome.rows);
+  if (missing > 0) throw new Error(`${missing} output records have not arrived in time.`);
+  return outcome;
+}
+
 function unloggedRow(members: 'static' | 'dynamic'): Row {
   const title = `A ${members} member with a store without a changelog restarts with its disk`;
   return storeRow(`unlogged-${members}`, title, async (setting) => {
     const isStatic = members === 'static';
-    const { rows, rounds } = await restartWithUnloggedStore(setting, { isStatic });
+    const { rows, rounds } = complete(await restartWithUnloggedStore(setting, { isStatic }));
     return compare(rows, countsUpTo(rounds));
   });
 }
@@ -67,7 +76,9 @@ export const STORES: readonly Row[] = [
       'shared-database',
       'An application with a store in a shared database scales out',
       async (setting) => {
-        const { database, rounds } = await scaleOutWithCustomStore(setting, { isShared: true });
+        const { database, rounds } = complete(
+          await scaleOutWithCustomStore(setting, { isShared: true }),
+        );
         if (database === null) throw new Error('The database was not read.');
         return compare(database, Object.fromEntries(KEYS.map((key) => [key, rounds])));
       },
@@ -90,12 +101,12 @@ export const STALE_COPIES: readonly Row[] = [
   copyRow('killed', 'A kill sets a store back to before expired tombstones', killedInstance),
   copyRow(
     'longer-changelog',
-    'An old disk returns after its changelog was created again, and that is longer',
+    'A changelog is deleted on purpose, and an old disk returns when the new one is longer',
     recreatedChangelog('accept-loss', 600),
   ),
   copyRow(
     'shorter-changelog',
-    'An old disk returns after its changelog was created again, and that is shorter',
+    'A changelog is deleted on purpose, and an old disk returns when the new one is shorter',
     recreatedChangelog('accept-loss', 20),
   ),
 ];

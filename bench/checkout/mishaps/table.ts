@@ -26,6 +26,7 @@ export async function playRows(
   /** Returns the verdict of each coordinator, or undefined where its run has failed. */
   async function playOnce({ id, prepare }: Row, run: number): Promise<(Verdict | undefined)[]> {
     const idOf = (coordinator: CoordinatorKind) => `${id}-${run}-${coordinator}`;
+    if (rig.cleanUps.disposed) throw new Error('The comparison was interrupted.');
     const preparation = prepare(rig, coordinators.map(idOf));
     const cells = coordinators.map(async (coordinator) => {
       try {

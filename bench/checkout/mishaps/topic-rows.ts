@@ -49,12 +49,12 @@ function rowOf({ id, title, version, play }: Steps, details: Details = {}): Row 
       const site = await (details.siteOf?.(rig) ?? rig.site());
       return async (mode, applicationId) => {
         const app = new RoundApplication(applicationId, site, { mode, guarantee }, version);
-        const observe = async (): Promise<Observation> => ({
-          isComplete: await app.hasCommittedEnd(),
-          output: view(await app.values()),
-          failures: failuresOf(app),
-          log: app.log,
-        });
+        async function observe(): Promise<Observation> {
+          // A server that has died must fail the run, and not pass for a stall.
+          if (app.isOnHeadgate) await app.group('its state', () => true);
+          const isComplete = await app.hasCommittedEnd();
+          return { isComplete, output: view(await app.values()), failures: failuresOf(app) };
+        }
         try {
           return await judge(observe, { output: await play(app), cause });
         } finally {

@@ -46,6 +46,14 @@ async function expectExpiringTable(app: RoundApplication): Promise<void> {
   await findings(app, 'the findings to clear', ({ length }) => length === 0);
 }
 
+async function startWithDefaultRetention(app: RoundApplication): Promise<void> {
+  const topic = app.secondInput;
+  await app.cluster.client.call('setTopicConfig', { topic, set: { 'retention.ms': null } });
+  await app.write(['row'], { topic });
+  await app.start('a');
+  await app.process([1, 2]);
+}
+
 extendedSuite('retention that deletes what an application needs, with default settings', () => {
   const site = useSite({ version: KAFKA_VERSION, settings: FAST_RETENTION });
 
@@ -70,7 +78,12 @@ extendedSuite('retention that deletes what an application needs, with default se
 
   concurrently([
     testOf(
-      "warns about a global table whose topic has the brokers' retention, and keeps running",
+      "warns about a table whose topic has had the brokers' retention from the start",
+      { ...EXPIRING_TABLE, id: 'retained', cause: startWithDefaultRetention },
+      expectExpiringTable,
+    ),
+    testOf(
+      "warns about a global table whose topic gets the brokers' retention, and keeps running",
       EXPIRING_GLOBAL_TABLE,
       expectExpiringTable,
     ),

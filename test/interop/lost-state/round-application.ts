@@ -85,14 +85,6 @@ export class RoundApplication extends DirectApplication {
     return [...this.#instances.keys()];
   }
 
-  /** The lines that the JVMs have logged about this application. */
-  get log(): readonly string[] {
-    const mention = new RegExp(`(?<![\\w-])${this.id}-`);
-    return [this.cluster.client, ...this.#ownJvms].flatMap(({ log }) =>
-      log.filter((line) => mention.test(line)),
-    );
-  }
-
   jvmOf(name: string): LoadClient {
     return this.#instances.get(name) ?? expect.fail(`${this.id} has no instance ${name}`);
   }

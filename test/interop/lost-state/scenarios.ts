@@ -45,6 +45,8 @@ async function restartWithFourthRound(app: RoundApplication): Promise<void> {
 export async function drainToEmptyDisk(app: RoundApplication, timeout: string): Promise<void> {
   await app.start('b');
   if (!app.isOnHeadgate) {
+    // Kafka has no drain, but gets as long to notice a mishap as the shortest drain gives Headgate.
+    await sleep(10_000);
     await app.close('a');
     return;
   }

@@ -7,11 +7,9 @@ import {
 } from '../../../../bench/checkout/mishaps/judge.ts';
 
 const EXPECTED = { output: { a: ['1', '2', '3'], b: ['1'] }, cause: /changelog was deleted/ };
-const RUNNING: Observation = { output: EXPECTED.output, isComplete: true, failures: [], log: [] };
-const STOPPED = {
-  failures: ['StreamsException'],
-  log: ['WARN other', 'WARN changelog was deleted'],
-};
+const RUNNING: Observation = { output: EXPECTED.output, isComplete: true, failures: [] };
+const STOPPED = { failures: ['StreamsException: a changelog was deleted'] };
+const FIRST_RESULT = { output: { a: ['1'] } };
 
 /** Judges an application whose observations depend on the time since its mishap. */
 async function run(observe: (nowMs: number) => Partial<Observation>) {
@@ -46,8 +44,8 @@ describe('the judge of a mishap', () => {
     });
   });
 
-  it('calls a stall wrong, whatever the log warns of', async () => {
-    const cell = await run(() => ({ output: {}, isComplete: false, log: STOPPED.log }));
+  it('calls a stall wrong', async () => {
+    const cell = await run(() => ({ ...FIRST_RESULT, isComplete: false }));
     expect(cell).to.include({ verdict: 'wrong', nowMs: STALL_MS });
     expect(cell.evidence).to.match(/^It has stalled/);
   });
@@ -61,12 +59,17 @@ describe('the judge of a mishap', () => {
   it('says that an application stops if it fails with the cause, even after skipped records', async () => {
     const output = { a: ['1', '3'] };
     const cell = await run((nowMs) => ({ output, ...(nowMs > 10_000 && STOPPED) }));
-    expect(cell).to.include({ verdict: 'stops', evidence: 'WARN changelog was deleted' });
+    expect(cell).to.include({ verdict: 'stops', evidence: STOPPED.failures[0] });
   });
 
   it('does not let a stop excuse a wrong value', async () => {
     const cell = await run(() => ({ ...STOPPED, output: { a: ['1', '2', '1'] } }));
     expect(cell.verdict).to.equal('wrong');
+  });
+
+  it('gives no verdict if the application has never worked', async () => {
+    const error = await run(() => ({ output: {}, isComplete: false })).catch(String);
+    expect(error).to.equal('Error: The application has never had output.');
   });
 
   it('gives no verdict if a thread fails for another reason', async () => {
