@@ -55,8 +55,10 @@ public class PodApplication {
         });
         server.start();
 
-        String drainSeconds = Objects.requireNonNull(System.getenv("DRAIN_SECONDS"), "Set DRAIN_SECONDS to the longest drain, such as 540");
-        Headgate.drainOnSigterm(Duration.ofSeconds(Long.parseLong(drainSeconds)));
+        if (isDirect) {
+            String drainSeconds = Objects.requireNonNull(System.getenv("DRAIN_SECONDS"), "Set DRAIN_SECONDS to the longest drain, such as 540");
+            Headgate.drainOnSigterm(Duration.ofSeconds(Long.parseLong(drainSeconds)));
+        }
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
             System.out.println("{\"type\":\"stop\",\"activeTasks\":" + activeTasks + "}");
             streams.close(Duration.ofSeconds(20));
