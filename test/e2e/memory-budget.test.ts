@@ -174,8 +174,11 @@ describe('the memory budget', function () {
 
   describe('covers the heap that is really used by', () => {
     const LIMIT_BYTES = 16 << 20;
-    /** A gateway's first groups cost it up to 2 MiB once, depending on when V8 discards old bytecode. */
-    const GATEWAY_LIMIT_BYTES = 48 << 20;
+    /**
+     * A server's first groups cost it up to 2 MiB once, depending on when V8 discards old bytecode.
+     * Estimates with little slack need this budget, in which that cost is under 5%.
+     */
+    const LARGE_LIMIT_BYTES = 48 << 20;
     const reading = (topic: string, subtopologyId = '0') => ({
       topology: { subtopologies: [{ subtopologyId, sourceTopics: [topic] }] },
     });
@@ -279,7 +282,8 @@ describe('the memory budget', function () {
       extended(() => {
         it(name, () =>
           inTemporaryFolder(async (folder) => {
-            expect(await measure([`--data-dir=${folder}`], send)).to.be.below(1.05);
+            const limitBytes = name === 'text outside Latin-1' ? LARGE_LIMIT_BYTES : LIMIT_BYTES;
+            expect(await measure([`--data-dir=${folder}`], send, limitBytes)).to.be.below(1.05);
           }),
         );
       }, !['small groups', 'small members', 'tasks with standbys'].includes(name));
@@ -301,7 +305,7 @@ describe('the memory budget', function () {
             const flags = Object.entries(deployment.settings).map(
               (one) => `--set=${one.join('=')}`,
             );
-            expect(await measure(flags, send, GATEWAY_LIMIT_BYTES)).to.be.below(1.05);
+            expect(await measure(flags, send, LARGE_LIMIT_BYTES)).to.be.below(1.05);
           } finally {
             await deployment.close();
           }
