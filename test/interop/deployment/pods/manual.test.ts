@@ -12,6 +12,11 @@ import { awaitRollout, commandsOf, evictPod, requireCluster, startWithBroker } f
 const UPGRADE = 'helm upgrade headgate docs/examples/deployment/chart --reset-then-reuse-values';
 /** Kubernetes' default node-monitor-grace-period, for which a lost node's pods stay in their Services. */
 const NODE_GRACE_MS = 50_000;
+/**
+ * A minute after a shard has moved, its groups get a new identity. A loss at that moment stops threads
+ * in direct mode (docs/direct-mode.md#threads-that-depend-on-headgate), and consecutive losses would hit it.
+ */
+const NEW_IDENTITY_MS = 75_000;
 
 extendedSuite("the manual's commands on a Kubernetes cluster", function () {
   this.timeout(900_000);
@@ -138,6 +143,7 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
             host=$(kubectl get service headgate-admin -o 'jsonpath={.spec.clusterIP}')
             curl --silent -H "Authorization: Bearer $token" http://$host:10093/groups/${app}/scaling`),
         );
+      await sleep(NEW_IDENTITY_MS);
       for (const app of APPLICATIONS)
         await waitFor(`${app} to settle`, () => isSettled(app), progress.waiting(app));
       const pod = await busiestPod();
@@ -152,7 +158,8 @@ extendedSuite("the manual's commands on a Kubernetes cluster", function () {
         await cluster.shell(`${keepInService(false)}; kubectl delete pod ${pod} --force`);
         await settle('headgate');
       });
-      expect(outcome, cluster.logs.tail('orders')).to.deep.equal(UNDISTURBED);
+      const logs = [...APPLICATIONS, 'headgate'].map((app) => cluster.logs.tail(app));
+      expect(outcome, logs.join('\n\n')).to.deep.equal(UNDISTURBED);
     });
   }
 
