@@ -14,6 +14,12 @@ import { useCluster } from './direct/use-cluster.ts';
 const COUNTING_MS = 20_000;
 /** This lies between the short disconnect timeout and the default one. */
 const SLOW_RESTART_MS = 6_000;
+/** Through the gateway, Kafka's client can stop a removed thread, so the manual has it replaced. */
+const DEATHS_OF_REMOVED_THREADS = [
+  'pollWithoutSubscription',
+  'assignmentWithoutSubscription',
+  'topologyAfterJoin',
+] as const;
 
 async function shorten({ id }: DirectApplication, { bootstrap }: MeteredGateway): Promise<void> {
   const changes = Object.entries(SHORT_HEARTBEATS).flatMap((entry) => ['--set', entry.join('=')]);
@@ -68,8 +74,10 @@ function slowProxy(mode: 'gateway' | 'direct'): Scenario {
     title: `removes a live instance whose own proxy restarts slowly, in ${mode} mode`,
     options: EOS,
     flags: ONE_STANDBY,
+    excusedDeaths: mode === 'gateway' ? DEATHS_OF_REMOVED_THREADS : [],
     async run(app, gateway) {
-      const overrides = mode === 'gateway' ? { config: withoutLibrary(gateway.bootstrap) } : {};
+      const overrides =
+        mode === 'gateway' ? { config: withoutLibrary(gateway.bootstrap), onError: 'thread' } : {};
       const isRemovedByRestart = async (clientIdPrefix: string) => {
         await hasStandbys(app);
         await app.progresses();
@@ -89,6 +97,7 @@ function slowProxy(mode: 'gateway' | 'direct'): Scenario {
       const byDefault = await isRemovedByRestart(`${app.id}-b`);
       await shorten(app, gateway);
       const together = await isRemovedByRestart(app.id);
+      expect(app.events('uncaught'), 'the deaths before the removal').to.deep.equal([]);
       const alone = await isRemovedByRestart(`${app.id}-b`);
       expect({ byDefault, together, alone }).to.deep.equal({
         ...{ byDefault: false, together: false },

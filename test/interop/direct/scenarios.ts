@@ -12,7 +12,7 @@ import {
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
-import { EXCEPTIONS } from '../../support/exceptions.ts';
+import { EXCEPTIONS, type ExceptionId } from '../../support/exceptions.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { CLIENT_DEFAULTS } from '../../support/kafka/deployment.ts';
@@ -24,8 +24,8 @@ export type Scenario = {
   readonly options: Options;
   /** Further flags of `headgate serve`. */
   readonly flags?: readonly string[];
-  /** A documented fault of Kafka that may end a thread here. No other error may. */
-  readonly excusedDeath?: 'missingTask';
+  /** The documented faults of Kafka that may end a thread here. No other error may. */
+  readonly excusedDeaths?: readonly ExceptionId[];
   /** The class of the exception that must end exactly one thread. */
   readonly expectedDeath?: string;
   /** Opens a gateway other than the usual one. */
@@ -68,7 +68,7 @@ export function defineScenarios(
 }
 
 async function runScenario(scenario: Scenario, cluster: Cluster) {
-  const { id, options, flags = [], excusedDeath, expectedDeath, open, run } = scenario;
+  const { id, options, flags = [], excusedDeaths = [], expectedDeath, open, run } = scenario;
   const gateway = await (open?.(cluster) ??
     MeteredGateway.open(cluster.folder, ['--upstream', cluster.brokers, ...flags]));
   const app = new DirectApplication(id, cluster, gateway, options);
@@ -76,14 +76,15 @@ async function runScenario(scenario: Scenario, cluster: Cluster) {
     await run(app, gateway);
     const deaths = app.events('uncaught');
     const isExcused = (death: object) =>
-      excusedDeath !== undefined && JSON.stringify(death).includes(EXCEPTIONS[excusedDeath].quote);
+      excusedDeaths.some((cause) => JSON.stringify(death).includes(EXCEPTIONS[cause].quote));
     const unexcused = deaths.filter((death) => !isExcused(death));
     if (expectedDeath === undefined) expect(unexcused).to.deep.equal([]);
     else
       expect(unexcused)
         .to.have.length(1)
         .and.to.containSubset([{ class: expectedDeath }]);
-    if (excusedDeath) console.log(`      ${id} excused: ${excusedDeath} (${deaths.length})`);
+    if (excusedDeaths.length > 0)
+      console.log(`      ${id} excused: ${excusedDeaths.join(', ')} (${deaths.length})`);
   } catch (error) {
     console.log(`      ${id} failed: ${error}\n${app.problems().join('\n')}`);
     throw error;

@@ -310,7 +310,7 @@ export const EMPTY_STORE: Scenario = {
   id: 'empty-store',
   title: 'lets an application rejoin after a restart with an empty store and without migrations',
   // Every member is removed while it fetches, which can end a thread of Kafka Streams 4.2.
-  excusedDeath: 'missingTask',
+  excusedDeaths: ['missingTask'],
   options: { ...EOS, onError: 'thread' },
   async run(app, gateway) {
     await app.run('a', 'b');
