@@ -69,11 +69,13 @@ describe('a gateway in front of a broker with narrow session timeout bounds and 
   }
 
   /** Joins on a separate connection, so that joins can overlap. */
-  async function joinGroup(groupId: string) {
-    const options = { ...gateway.running.address, groupId, memberId: 'm', topics: ['in'] };
+  async function joinReading(groupId: string, topics: readonly string[]) {
+    const options = { ...gateway.running.address, groupId, memberId: 'm', topics };
     const member = await ScriptedMember.connect(options);
     return accepted(`a join to ${groupId}`, () => member.join()).finally(() => member.close());
   }
+
+  const joinGroup = (groupId: string) => joinReading(groupId, ['in']);
 
   function heartbeat(groupId: string, memberEpoch: number) {
     return gateway.connection.request('StreamsGroupHeartbeat', {
@@ -200,19 +202,21 @@ describe('a gateway in front of a broker with narrow session timeout bounds and 
 
   extended(() => {
     it('expires the offsets of an empty group, but none of a running group', async () => {
-      await commit('c', 'other');
+      await joinReading('changed', ['in', 'other']);
+      for (const topic of ['in', 'other']) await commit('changed', topic);
+      await leave('changed');
+      let { memberEpoch } = await joinReading('changed', ['in']);
       await leave('b');
-      let memberEpoch = 1;
       const leftAtMs = performance.now();
       const pause = async () => {
-        ({ memberEpoch } = await heartbeat('c', memberEpoch));
+        ({ memberEpoch } = await heartbeat('changed', memberEpoch));
         await setTimeout(1_000);
       };
       const hasExpired = async () => !(await streamsGroups()).includes('b');
       await waitFor('the expiry', hasExpired, { timeoutMs: 3 * RETENTION_MS, pause });
       expect(performance.now() - leftAtMs).to.be.above(RETENTION_MS - 1_000);
       expect(await topicsWithOffsets('b')).to.deep.equal([]);
-      expect(await topicsWithOffsets('c')).to.deep.equal(['in', 'other']);
+      expect(await topicsWithOffsets('changed')).to.deep.equal(['in', 'other']);
     });
   });
 });
