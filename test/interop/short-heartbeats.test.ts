@@ -14,7 +14,10 @@ import { useCluster } from './direct/use-cluster.ts';
 const COUNTING_MS = 20_000;
 /** This lies between the short disconnect timeout and the default one. */
 const SLOW_RESTART_MS = 6_000;
-/** Through the gateway, Kafka's client can stop a removed thread, so the manual has it replaced. */
+/**
+ * These errors of Kafka's client can stop a removed thread through the gateway. The application
+ * therefore returns REPLACE_THREAD, as docs/failures.md#false-removals advises.
+ */
 const DEATHS_OF_REMOVED_THREADS = [
   'pollWithoutSubscription',
   'assignmentWithoutSubscription',
