@@ -31,7 +31,7 @@ export function isUpToDate(
  */
 export function assignmentFor(
   { names, partitionCounts }: GroupTopics,
-  committedTopics: readonly string[] = [],
+  committedTopics: readonly string[],
   previous?: PlaceholderAssignment,
 ): PlaceholderAssignment {
   const counts = partitionCounts ?? previous;

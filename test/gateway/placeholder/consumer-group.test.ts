@@ -230,6 +230,14 @@ describe('a placeholder as a member of a consumer group', () => {
     expect([convertible, owned()]).to.deep.equal([[], { narrow: 1, wide: 3 }]);
   });
 
+  it('keeps the offsets of a former topic while a migration opens the group and closes it again', async () => {
+    group.offsets.set('former 0', 5n);
+    expect(await placeholders.joiner.joinOpen('g')).to.include({ kind: 'joined' });
+    expect(group.subscribedTopics()).to.include('former');
+    await joined();
+    expect(owned()).to.deep.equal({ narrow: 1, wide: 3, former: 0 });
+  });
+
   it('cannot be converted after any request, even if a join is abandoned', async () => {
     const convertible: string[] = [];
     onResponse = (name) => void (group.isConvertible() && convertible.push(name));
