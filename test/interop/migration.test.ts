@@ -111,41 +111,45 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
 
   extended(() => classicHistoryCases(() => cluster));
 
-  it('keeps the offsets of source topics and keeps other members out', async () => {
+  it('keeps the offsets of current and former topics, and keeps other members out', async () => {
     const groupId = 'protected';
     group = new ScriptedGroup(gateway(), groupId);
     const classic = group.classic('a');
     await group.sharing(classic);
     await classic.pause();
-    // This version sets a retention time, which applies only to topics that no member subscribes to.
-    const commit = await direct.call('OffsetCommit', 4, {
-      ...{
-        groupId,
-        memberId: classic.memberId,
-        generationIdOrMemberEpoch: classic.epoch,
-        retentionTimeMs: 4_000n,
-      },
-      topics: [TOPIC, 'other'].map((name) => ({
-        name,
-        partitions: [{ partitionIndex: 0, committedOffset: 7n }],
-      })),
-    });
-    expect(commit.topics.map(({ partitions }) => partitions[0]?.errorCode)).to.deep.equal([
-      ERROR_CODES.NONE,
-      ERROR_CODES.NONE,
-    ]);
+    // Version 4 sets a retention time, which applies only to topics that no member subscribes to.
+    // The group reads only the first topic, and the second stands for that of a former topology.
+    const names = [TOPIC, 'other'];
+    const commit = async (fields: object) => {
+      const { topics } = await direct.call('OffsetCommit', 4, {
+        ...fields,
+        retentionTimeMs: 15_000n,
+        topics: names.map((name) => ({
+          name,
+          partitions: [{ partitionIndex: 0, committedOffset: 7n }],
+        })),
+      });
+      expect(topics.map(({ partitions }) => partitions[0]?.errorCode)).to.deep.equal([
+        ERROR_CODES.NONE,
+        ERROR_CODES.NONE,
+      ]);
+    };
+    await commit({ groupId, memberId: classic.memberId, generationIdOrMemberEpoch: classic.epoch });
     group.streams('s');
     await group.reach('Hosted');
+    await commit({ groupId: 'control', generationIdOrMemberEpoch: -1 });
 
-    const offsetOf = async (name: string) => {
+    const offsetsOf = async (id: string) => {
       const { topics } = await direct.call('OffsetFetch', 5, {
-        groupId,
-        topics: [{ name, partitionIndexes: [0] }],
+        groupId: id,
+        topics: names.map((name) => ({ name, partitionIndexes: [0] })),
       });
-      return topics[0]?.partitions[0]?.committedOffset;
+      return topics.map(({ partitions }) => partitions[0]?.committedOffset);
     };
-    await group.until('the other offset to expire', async () => (await offsetOf('other')) === -1n);
-    expect(await offsetOf(TOPIC)).to.equal(7n);
+    await group.until('the later offsets of an empty group to expire', async () =>
+      (await offsetsOf('control')).every((offset) => offset === -1n),
+    );
+    expect(await offsetsOf(groupId)).to.deep.equal([7n, 7n]);
 
     const consumer = {
       groupId,
