@@ -122,8 +122,8 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
     const names = [TOPIC, 'other'];
     const commit = async (fields: object) => {
       const { topics } = await direct.call('OffsetCommit', 4, {
-        ...fields,
         retentionTimeMs: 15_000n,
+        ...fields,
         topics: names.map((name) => ({
           name,
           partitions: [{ partitionIndex: 0, committedOffset: 7n }],
@@ -137,7 +137,8 @@ suite('on Apache Kafka 4.4.0 with default settings', ({ gateway, own }) => {
     await commit({ groupId, memberId: classic.memberId, generationIdOrMemberEpoch: classic.epoch });
     group.streams('s');
     await group.reach('Hosted');
-    await commit({ groupId: 'control', generationIdOrMemberEpoch: -1 });
+    // The margin covers a check of the first group, whose timer can differ.
+    await commit({ groupId: 'control', generationIdOrMemberEpoch: -1, retentionTimeMs: 17_000n });
 
     const offsetsOf = async (id: string) => {
       const { topics } = await direct.call('OffsetFetch', 5, {
