@@ -40,6 +40,7 @@ extendedSuite('real applications under overlapping faults of brokers, Headgate a
         violations: [],
         voidReason: undefined,
       });
+      expect(observations.map(({ type }) => type)).to.include('grant');
       const ended = observations.filter(({ type }) => type === 'eventEnds');
       expect(ended).to.have.length(headgateFault.lanes?.flat().length ?? 0);
     });

@@ -24,6 +24,7 @@ import { judge, type Verdict } from './judge.ts';
 import { SILENCE_MS_MIN } from './limits.ts';
 import type { FaultStep, Observation } from './observation.ts';
 import type { Lane } from './overlapping/events.ts';
+import { readGrants } from './overlapping/find-stalls.ts';
 import { Fleet } from './overlapping/fleet.ts';
 import { readRemovals } from './overlapping/live-removals.ts';
 import { findRefusals } from './overlapping/refusals.ts';
@@ -233,7 +234,7 @@ export class CaseRunner {
 
   async #finish(run: CaseRun, error: string | undefined, voidReason?: string): Promise<CaseResult> {
     const { spec } = run;
-    const journalError = await this.#recordRemovals(run).catch(errorMessage);
+    const journalError = await this.#recordJournal(run).catch(errorMessage);
     // The run records more until it is torn down, and the summary must count only what was judged.
     const observations = [...run.observations];
     const verdict = judge(spec, observations);
@@ -258,8 +259,8 @@ export class CaseRunner {
     return { ...verdict, violations, spec, observations, ...(voidReason && { voidReason }) };
   }
 
-  /** No client can tell why it was removed, and a survival case may be removed for other reasons. */
-  async #recordRemovals(run: CaseRun): Promise<undefined> {
+  /** Records the removals and grants. No client can tell why it was removed, and a survival case may be removed for other reasons. */
+  async #recordJournal(run: CaseRun): Promise<undefined> {
     const isOverlapping = run.spec.headgateFault.kind === 'overlapping';
     if (!run.spec.hasTakeoverTimeout && !isOverlapping) return;
     let after: string | undefined = formatCursor(JOURNAL_START);
@@ -269,7 +270,9 @@ export class CaseRunner {
         `/groups/${run.spec.id}/journal?${query}`,
       );
       for (const removal of readSilentRemovals(page.entries)) run.record(removal);
-      for (const removal of isOverlapping ? readRemovals(page.entries) : []) run.record(removal);
+      if (isOverlapping)
+        for (const fact of [...readRemovals(page.entries), ...readGrants(page.entries)])
+          run.record(fact);
       after = page.hasMore && page.cursor;
     }
   }

@@ -69,6 +69,14 @@ export type SilentRemoval = OfInstance & {
   readonly citesChangelogs?: true;
 };
 
+/** Headgate has assigned these active tasks to a member, whose next poll applies them. Only the fault `overlapping` records this. */
+export type Grant = {
+  readonly type: 'grant';
+  readonly at: number;
+  readonly memberId: string;
+  readonly tasks: readonly string[];
+};
+
 /** A record of a table's input, changelog or output, or a row of its store. A tombstone has no offset and no writer. */
 export type RowRecord = {
   readonly key: string;
@@ -111,7 +119,7 @@ export type FailedDrain = OfInstance & {
   readonly message: string;
 };
 
-/** What an application has observed, or what was done to it. Only the removals come from Headgate's reports. */
+/** What an application has observed, or what was done to it. Only the removals and grants come from Headgate's reports. */
 export type Observation =
   | Close
   | Output
@@ -121,6 +129,7 @@ export type Observation =
   | Cut
   | Removal
   | SilentRemoval
+  | Grant
   | Rows
   | Revocation
   | EventStep
@@ -164,7 +173,7 @@ const CATCH_UP_RECORDS_MIN = 200;
 /** Whether an observation shows more than the steady flow of records. */
 export function isActivity(observation: Observation): boolean {
   if (observation.type === 'replicaBatch') return observation.records >= CATCH_UP_RECORDS_MIN;
-  return !['output', 'membership', 'slowRecord', 'rows'].includes(observation.type);
+  return !['output', 'membership', 'slowRecord', 'rows', 'grant'].includes(observation.type);
 }
 
 /** Whether a thread has given up a task without a revocation or a shutdown. */

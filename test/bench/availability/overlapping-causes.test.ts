@@ -219,6 +219,18 @@ describe('the causes that the judge of overlapping events requires', () => {
       expect(violationsOf([...paused, ...slow('b')])).to.contain('300000 ms');
     });
 
+    it('does not count the slow records of a receiver that has yet to apply its assignment', () => {
+      const granted = (task: string, seconds: number): Observation[] => [
+        { type: 'membership', state: 'STABLE', memberId: 'm-b', ...on('b', 1) },
+        { type: 'grant', memberId: 'm-b', tasks: [task], at: seconds * 1000 },
+      ];
+      const verdict = (task: string, seconds: number) =>
+        violationsOf([...paused, ...slow('b'), ...granted(task, seconds)]);
+      expect(verdict('0_0', 40)).to.equal('');
+      expect(verdict('0_1', 40)).to.contain('300000 ms');
+      expect(verdict('0_0', 200)).to.contain('230000 ms');
+    });
+
     it('also counts the time until the last rows are read', () => {
       expect(
         violationsOf(paused.filter(({ type, at }) => type !== 'output' || at < 200_000)),

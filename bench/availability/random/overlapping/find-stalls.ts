@@ -1,10 +1,22 @@
 /** Finds the tasks that stood still although no fault was left. */
 
+import type { JournalEntry } from '../../../../actors/ports.ts';
 import { type ApplicationCase, tasksOf } from '../application-case.ts';
 import { RESUME_MS_MAX } from '../limits.ts';
-import type { Observation, Output } from '../observation.ts';
+import type { Grant, Observation, Output } from '../observation.ts';
 import { findFaultPeriods, type Period, subtractPeriods, uncoveredMs } from './fault-periods.ts';
 import type { Fault } from './find-faults.ts';
+
+/** Returns the journal's assignments of active tasks. A client logs one only when it polls. */
+export function readGrants(entries: readonly Pick<JournalEntry, 'atMs' | 'events'>[]): Grant[] {
+  return entries.flatMap(({ atMs, events = [] }) =>
+    events.flatMap((event) =>
+      event.type === 'tasksChanged' && event.added.active !== undefined
+        ? { type: 'grant', at: atMs, memberId: event.member.memberId, tasks: event.added.active }
+        : [],
+    ),
+  );
+}
 
 /**
  * Checks the output of each task from the end of the setup until the last rows were read.
@@ -31,7 +43,10 @@ export function findStalledTasks(
       .map((to, index) => ({ from: times[index - 1] ?? setUpAt, to }))
       .filter(({ from, to }) => to - from > RESUME_MS_MAX)
       .flatMap((gap) => {
-        const work = findWork(events, findOwners(task, gap, events));
+        const work = [
+          ...findWork(events, findOwners(task, gap, events)),
+          ...findWorkAfterGrants(task, gap, events),
+        ];
         return subtractPeriods(gap, faults).flatMap((calm) => {
           const idleMs = uncoveredMs(calm, work);
           const text = `Task ${task} had no output for ${idleMs} ms without a fault or slow records.`;
@@ -52,6 +67,18 @@ function findOwners(task: string, { from, to }: Period, events: readonly Observa
   const holder = opens.findLast(({ at }) => at <= from);
   const receivers = [...opens, ...assignments].filter(({ at }) => at > from && at <= to);
   return [...(holder ? [holder] : []), ...receivers].map(({ name }) => name);
+}
+
+/** Returns the slow records that a member processed after it was granted a task during a period. */
+function findWorkAfterGrants(task: string, gap: Period, events: readonly Observation[]): Period[] {
+  const memberships = events.filter((event) => event.type === 'membership');
+  return events
+    .filter((event) => event.type === 'grant')
+    .filter(({ tasks, at }) => tasks.includes(task) && at > gap.from && at <= gap.to)
+    .flatMap(({ memberId, at }) => {
+      const member = memberships.find((membership) => membership.memberId === memberId);
+      return findWork(events, member ? [member.name] : []).filter(({ from }) => from >= at);
+    });
 }
 
 /** Returns the times in which these instances processed slow records instead of polling. */
