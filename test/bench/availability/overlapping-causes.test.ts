@@ -165,6 +165,25 @@ describe('the causes that the judge of overlapping events requires', () => {
     ).to.equal('');
   });
 
+  it('excuses a session that a lost Headgate instance ends, only through the gateway with the default request timeout', () => {
+    const expiry: Observation = { ...removal, exception: 'sessionTimeout', at: 100_000 };
+    const verdict = (isDirect: boolean, kind: string, from: number, timeouts = {}) =>
+      violationsOf(
+        [{ type: 'start', isDirect, ...on('a', 0) }, ...fault(kind, from, 110), expiry],
+        {
+          timeouts,
+        },
+      );
+    expect(verdict(false, 'headgate lose one', 57)).to.equal('');
+    for (const violations of [
+      verdict(true, 'headgate lose one', 57),
+      verdict(false, 'headgate kill one', 57),
+      verdict(false, 'headgate lose one', 70),
+      verdict(false, 'headgate lose one', 57, { 'request.timeout.ms': 10_000 }),
+    ])
+      expect(violations).to.contain('a was removed at its sessionTimeout');
+  });
+
   for (const [loss, text] of [
     [{ type: 'fenced', message: '', ...on('a', 200) }, 'a-1 was fenced'],
     [{ ...lost, at: 200_000 }, 'a-1 lost task 0_0'],

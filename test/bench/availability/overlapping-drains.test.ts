@@ -115,6 +115,17 @@ describe('the cause of a failed drain among overlapping faults', () => {
       expect(causeOf(stuck, other)).to.equal('no cause');
   });
 
+  it('is a frozen broker, if its freeze has lasted for nearly as long as the thread was stuck', () => {
+    const stuck = failed('Thread a-1 has neither polled nor committed for 40046 ms.', 45_000);
+    expect(causeOf(stuck, ...fault('broker freeze any', 261, 310))).to.equal('stuckOnBroker');
+    for (const other of [
+      fault('broker freeze any', 280, 310),
+      fault('broker freeze any', 250, 290),
+      fault('broker restart any', 261, 310),
+    ])
+      expect(causeOf(stuck, ...other)).to.equal('no cause');
+  });
+
   it('is the lack of a receiver, if each other instance has failed or may be draining', () => {
     const refused = failed('Cannot drain: no other process can take the tasks.', 1000);
     const aimed = (from: number) =>

@@ -12,13 +12,16 @@ import { AIM_MS_MAX } from './events.ts';
 import { findFaultPeriods, overlaps, type Period, uncoveredMs } from './fault-periods.ts';
 import type { Fault } from './find-faults.ts';
 
-export type DrainCause = 'notMember' | 'stuckInCut' | 'noReceiver' | keyof typeof HINDRANCES;
+export type DrainCause =
+  'notMember' | 'stuckInCut' | 'stuckOnBroker' | 'noReceiver' | keyof typeof HINDRANCES;
 
 type InstancePeriod = Period & { readonly name: string };
 
 const NOT_MEMBER = /No stream thread in this JVM is a member/;
 const STUCK = /has neither polled nor committed/;
 const NO_RECEIVER = /no other process can take/;
+/** The library calls a thread stuck after 40 s, counted from a poll that can precede the freeze. */
+const FREEZE_MS_MIN = 35_000;
 const MEMBER_STATES = ['RECONCILING', 'ACKNOWLEDGING', 'STABLE'];
 
 /** The causes of a timeout, each with the times in which it held the group's drains up. */
@@ -47,7 +50,10 @@ export function findCauseOfFailure(
   const { name, at, lengthMs, message } = drain;
   const period = { from: at - lengthMs, to: at };
   if (NOT_MEMBER.test(message)) return isMember(name, at, events) ? undefined : 'notMember';
-  if (STUCK.test(message)) return isCutOff(name, at, events) ? 'stuckInCut' : undefined;
+  if (STUCK.test(message)) {
+    if (isCutOff(name, at, events)) return 'stuckInCut';
+    return isBrokerFrozen(at, events) ? 'stuckOnBroker' : undefined;
+  }
   if (NO_RECEIVER.test(message))
     return hasReceiver(name, period, events) ? undefined : 'noReceiver';
   if (lengthMs < DRAIN_TIMEOUT_S * 1000) return undefined;
@@ -71,6 +77,13 @@ function isMember(name: string, at: number, events: readonly Observation[]): boo
 function isCutOff(name: string, at: number, events: readonly Observation[]): boolean {
   return events.some(
     (cut) => cut.type === 'cut' && cut.name === name && cut.at <= at && at <= cut.at + cut.lengthMs,
+  );
+}
+
+function isBrokerFrozen(at: number, events: readonly Observation[]): boolean {
+  return findFaultPeriods(events).some(
+    ({ kind, from, to }) =>
+      kind.startsWith('broker freeze') && from <= at - FREEZE_MS_MIN && at <= to,
   );
 }
 

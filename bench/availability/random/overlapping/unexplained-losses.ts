@@ -48,7 +48,8 @@ export function findWrongRemovals(spec: ApplicationCase, events: readonly Observ
           spec.hasShortHeartbeats ||
           !taken.some((task) => task.name === name && task.at === at)
         : !spec.keepsSessions;
-    const isExcused = mayRemove && followsSilence(event, events);
+    const isExcused =
+      mayRemove && (followsSilence(event, events) || waitsForLostInstance(spec, event, events));
     return { at, text, excuse: isExcused ? exception : undefined };
   });
 }
@@ -69,8 +70,31 @@ function followsSilence({ name, at, exception }: Removal, events: readonly Obser
   if (!silences.some(({ from, to }) => from < at && at <= to)) return false;
   if (exception !== 'sessionTimeout') return true;
   const outages = findFaultPeriods(events).filter(({ kind }) => kind.startsWith('headgate'));
-  const session = { from: at - SESSION_TIMEOUT_MS + HANDOVER_MS_MAX, to: at };
-  return subtractPeriods(session, [...silences, ...outages]).length === 0;
+  return fillSession(at, [...silences, ...outages]);
+}
+
+/**
+ * Whether a lost Headgate instance explains the end of a session. Through the gateway, a heartbeat and
+ * the next lookup can each wait for a silent connection, and two default request timeouts outlast a session.
+ */
+function waitsForLostInstance(
+  spec: ApplicationCase,
+  { name, at, exception }: Removal,
+  events: readonly Observation[],
+): boolean {
+  if (exception !== 'sessionTimeout' || spec.timeouts['request.timeout.ms'] !== undefined)
+    return false;
+  const start = events
+    .filter((event) => event.type === 'start')
+    .findLast((event) => event.name === name && event.at <= at);
+  const losses = findFaultPeriods(events).filter(({ kind }) => kind.startsWith('headgate lose'));
+  return start?.isDirect === false && fillSession(at, losses);
+}
+
+/** Whether these periods cover nearly all of the session that ends at this time. */
+function fillSession(endAt: number, periods: readonly Period[]): boolean {
+  const session = { from: endAt - SESSION_TIMEOUT_MS + HANDOVER_MS_MAX, to: endAt };
+  return subtractPeriods(session, periods).length === 0;
 }
 
 /** Fencing, a lost task and wiped state each need a recent fault of their instance, a broker or Headgate. */
