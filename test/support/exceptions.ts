@@ -169,6 +169,15 @@ export const EXCEPTIONS = {
     quote: 'busy tasks take much longer',
   },
 
+  unpolledGrant: {
+    section: 'placement.md#drains-during-a-backlog',
+    quote: "a task has no running owner until the receiver's next poll",
+  },
+  lostHeadgateNode: {
+    section: 'reference/gateway.md#a-lost-headgate-node-on-kubernetes',
+    quote: 'outlast a session',
+  },
+
   // The faults of Kafka that end a stream thread
   noMetadata: threadDeath('Topic not present in metadata'),
   offsetsOfRemovedMember: threadDeath('Failed to initialize offsets'),

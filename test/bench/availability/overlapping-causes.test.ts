@@ -179,6 +179,7 @@ describe('the causes that the judge of overlapping events requires', () => {
       verdict(true, 'headgate lose one', 57),
       verdict(false, 'headgate kill one', 57),
       verdict(false, 'headgate lose one', 70),
+      verdict(false, 'headgate lose one', 25),
       verdict(false, 'headgate lose one', 57, { 'request.timeout.ms': 10_000 }),
     ])
       expect(violations).to.contain('a was removed at its sessionTimeout');
@@ -247,7 +248,17 @@ describe('the causes that the judge of overlapping events requires', () => {
         violationsOf([...paused, ...slow('b'), ...granted(task, seconds)]);
       expect(verdict('0_0', 40)).to.equal('');
       expect(verdict('0_1', 40)).to.contain('300000 ms');
-      expect(verdict('0_0', 200)).to.contain('230000 ms');
+      expect(verdict('0_0', 200)).to.contain('300000 ms');
+      const busy = [...paused, ...slow('b'), ...granted('0_0', 40)];
+      expect(verdictOf(busy).excused).to.deep.equal({ unpolledGrant: 1 });
+      const poll: Observation = {
+        type: 'assignment',
+        active: ['0_1'],
+        replicas: [],
+        isReady: true,
+        ...on('b', 100),
+      };
+      expect(violationsOf([...busy, poll])).to.contain('300000 ms');
     });
 
     it('also counts the time until the last rows are read', () => {

@@ -124,6 +124,8 @@ describe('the cause of a failed drain among overlapping faults', () => {
       fault('broker restart any', 261, 310),
     ])
       expect(causeOf(stuck, ...other)).to.equal('no cause');
+    const earlier = failed('Thread a-1 has neither polled nor committed for 100000 ms.', 45_000);
+    expect(causeOf(earlier, ...fault('broker freeze any', 261, 310))).to.equal('no cause');
   });
 
   it('is the lack of a receiver, if each other instance has failed or may be draining', () => {

@@ -18,10 +18,10 @@ export type DrainCause =
 type InstancePeriod = Period & { readonly name: string };
 
 const NOT_MEMBER = /No stream thread in this JVM is a member/;
-const STUCK = /has neither polled nor committed/;
+const STUCK = /has neither polled nor committed for (\d+) ms/;
 const NO_RECEIVER = /no other process can take/;
-/** The library calls a thread stuck after 40 s, counted from a poll that can precede the freeze. */
-const FREEZE_MS_MIN = 35_000;
+/** A thread's last poll can precede the freeze that blocks it by this time. */
+const LAST_POLL_MS_MAX = 5_000;
 const MEMBER_STATES = ['RECONCILING', 'ACKNOWLEDGING', 'STABLE'];
 
 /** The causes of a timeout, each with the times in which it held the group's drains up. */
@@ -50,9 +50,12 @@ export function findCauseOfFailure(
   const { name, at, lengthMs, message } = drain;
   const period = { from: at - lengthMs, to: at };
   if (NOT_MEMBER.test(message)) return isMember(name, at, events) ? undefined : 'notMember';
-  if (STUCK.test(message)) {
+  const stuckMs = STUCK.exec(message)?.[1];
+  if (stuckMs !== undefined) {
     if (isCutOff(name, at, events)) return 'stuckInCut';
-    return isBrokerFrozen(at, events) ? 'stuckOnBroker' : undefined;
+    return isBrokerFrozen({ from: at - Number(stuckMs), to: at }, events)
+      ? 'stuckOnBroker'
+      : undefined;
   }
   if (NO_RECEIVER.test(message))
     return hasReceiver(name, period, events) ? undefined : 'noReceiver';
@@ -80,10 +83,10 @@ function isCutOff(name: string, at: number, events: readonly Observation[]): boo
   );
 }
 
-function isBrokerFrozen(at: number, events: readonly Observation[]): boolean {
+function isBrokerFrozen(stuck: Period, events: readonly Observation[]): boolean {
   return findFaultPeriods(events).some(
     ({ kind, from, to }) =>
-      kind.startsWith('broker freeze') && from <= at - FREEZE_MS_MIN && at <= to,
+      kind.startsWith('broker freeze') && from <= stuck.from + LAST_POLL_MS_MAX && stuck.to <= to,
   );
 }
 

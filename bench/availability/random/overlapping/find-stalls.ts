@@ -43,14 +43,14 @@ export function findStalledTasks(
       .map((to, index) => ({ from: times[index - 1] ?? setUpAt, to }))
       .filter(({ from, to }) => to - from > RESUME_MS_MAX)
       .flatMap((gap) => {
-        const work = [
-          ...findWork(events, findOwners(task, gap, events)),
-          ...findWorkAfterGrants(task, gap, events),
-        ];
-        return subtractPeriods(gap, faults).flatMap((calm) => {
+        const work = findWork(events, findOwners(task, gap, events));
+        const allWork = [...work, ...findWorkBeforePoll(task, gap, events)];
+        return subtractPeriods(gap, faults).flatMap((calm): Fault | [] => {
           const idleMs = uncoveredMs(calm, work);
+          if (idleMs <= RESUME_MS_MAX) return [];
           const text = `Task ${task} had no output for ${idleMs} ms without a fault or slow records.`;
-          return idleMs > RESUME_MS_MAX ? { at: calm.to, text } : [];
+          const isExcused = uncoveredMs(calm, allWork) <= RESUME_MS_MAX;
+          return { at: calm.to, text, excuse: isExcused ? 'unpolledGrant' : undefined };
         });
       });
   });
@@ -69,15 +69,20 @@ function findOwners(task: string, { from, to }: Period, events: readonly Observa
   return [...(holder ? [holder] : []), ...receivers].map(({ name }) => name);
 }
 
-/** Returns the slow records that a member processed after it was granted a task during a period. */
-function findWorkAfterGrants(task: string, gap: Period, events: readonly Observation[]): Period[] {
+/** Returns the slow records that a member processed between a task's grant in this period and its next applied assignment. */
+function findWorkBeforePoll(task: string, gap: Period, events: readonly Observation[]): Period[] {
   const memberships = events.filter((event) => event.type === 'membership');
   return events
     .filter((event) => event.type === 'grant')
     .filter(({ tasks, at }) => tasks.includes(task) && at > gap.from && at <= gap.to)
     .flatMap(({ memberId, at }) => {
       const member = memberships.find((membership) => membership.memberId === memberId);
-      return findWork(events, member ? [member.name] : []).filter(({ from }) => from >= at);
+      if (member === undefined) return [];
+      const polledAt =
+        events.find(
+          (event) => event.type === 'assignment' && event.name === member.name && event.at >= at,
+        )?.at ?? Infinity;
+      return findWork(events, [member.name]).filter(({ from }) => from >= at && from < polledAt);
     });
 }
 

@@ -48,9 +48,13 @@ export function findWrongRemovals(spec: ApplicationCase, events: readonly Observ
           spec.hasShortHeartbeats ||
           !taken.some((task) => task.name === name && task.at === at)
         : !spec.keepsSessions;
-    const isExcused =
-      mayRemove && (followsSilence(event, events) || waitsForLostInstance(spec, event, events));
-    return { at, text, excuse: isExcused ? exception : undefined };
+    if (!mayRemove) return { at, text };
+    if (followsSilence(event, events)) return { at, text, excuse: exception };
+    return {
+      at,
+      text,
+      excuse: waitsForLostInstance(spec, event, events) ? 'lostHeadgateNode' : undefined,
+    };
   });
 }
 
@@ -70,7 +74,8 @@ function followsSilence({ name, at, exception }: Removal, events: readonly Obser
   if (!silences.some(({ from, to }) => from < at && at <= to)) return false;
   if (exception !== 'sessionTimeout') return true;
   const outages = findFaultPeriods(events).filter(({ kind }) => kind.startsWith('headgate'));
-  return fillSession(at, [...silences, ...outages]);
+  const session = { from: at - SESSION_TIMEOUT_MS + HANDOVER_MS_MAX, to: at };
+  return subtractPeriods(session, [...silences, ...outages]).length === 0;
 }
 
 /**
@@ -87,14 +92,15 @@ function waitsForLostInstance(
   const start = events
     .filter((event) => event.type === 'start')
     .findLast((event) => event.name === name && event.at <= at);
-  const losses = findFaultPeriods(events).filter(({ kind }) => kind.startsWith('headgate lose'));
-  return start?.isDirect === false && fillSession(at, losses);
-}
-
-/** Whether these periods cover nearly all of the session that ends at this time. */
-function fillSession(endAt: number, periods: readonly Period[]): boolean {
-  const session = { from: endAt - SESSION_TIMEOUT_MS + HANDOVER_MS_MAX, to: endAt };
-  return subtractPeriods(session, periods).length === 0;
+  if (start?.isDirect !== false) return false;
+  // Silent connections outlast the event, so only its beginning counts.
+  return findFaultPeriods(events).some(
+    ({ kind, from }) =>
+      kind.startsWith('headgate lose') &&
+      start.at < from &&
+      at >= from + SESSION_TIMEOUT_MS - HANDOVER_MS_MAX &&
+      at <= from + 2 * REQUEST_TIMEOUT_MS + HANDOVER_MS_MAX,
+  );
 }
 
 /** Fencing, a lost task and wiped state each need a recent fault of their instance, a broker or Headgate. */
