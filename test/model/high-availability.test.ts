@@ -138,9 +138,9 @@ describe('several instances under random faults', () => {
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 509],
     // The group's new owner has yet to hear from the member.
     ['lateLeave', 'topics', undefined, 2149],
-    ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 21],
+    ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 32],
     ['forgottenReader', 'topics', undefined, 435],
-    ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 280],
+    ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 1411],
   ] as const satisfies readonly (readonly [
     ExceptionId,
     Scenario,
