@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { VERSION } from '../../../src/lib/version.ts';
 import { oracleEnvironment, projectRoot } from '../oracle.ts';
@@ -21,6 +21,9 @@ export function libraryJar(): string {
       env: { ...oracleEnvironment, ...MAVEN_ENVIRONMENT },
       stdio: ['ignore', 2, 2],
     });
+    // Maven does not write an unchanged jar, so every later call would block the test with another build.
+    const now = new Date();
+    utimesSync(jar, now, now);
   }
   return jar;
 }
