@@ -1,4 +1,4 @@
-// `npm run bench:availability:report`: turns the results of one or more runs into tables and a chart.
+// `node bench/availability/report.ts`: turns the results of one or more runs into tables and a chart.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -8,7 +8,7 @@ import { comparisonsOf, formatComparisons } from './comparison.ts';
 import { compareWithRelease } from './release-comparison.ts';
 import { type Outcome, rowsOf } from './table.ts';
 
-const USAGE = 'Usage: npm run bench:availability:report -- RESULTS.json... [--chart FILE.svg]';
+const USAGE = 'Usage: node bench/availability/report.ts RESULTS.json... [--chart FILE.svg]';
 
 type Saved = { readonly kafka: string; readonly results: readonly Outcome[] };
 
@@ -16,7 +16,7 @@ function read(file: string): Saved {
   try {
     const saved = JSON.parse(readFileSync(file, 'utf8')) as Saved;
     if (Array.isArray(saved.results)) return saved;
-    throw new Error('expected the output of bench:availability');
+    throw new Error('expected the output of bench/availability/run.ts');
   } catch (error) {
     throw new Error(`Cannot read ${file}: ${errorMessage(error)}`);
   }

@@ -1,4 +1,4 @@
-// `npm run bench:availability`: measures how long stateful tasks pause during routine operations.
+// `node bench/availability/run.ts`: measures how long stateful tasks pause during routine operations.
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -49,7 +49,7 @@ suites, only the defaults that they share apply.
 
 bench/availability/README.md describes the arms and the results.`;
 
-const command = new Command('npm run bench:availability --')
+const command = new Command('node bench/availability/run.ts')
   .optionsGroup('Cases:')
   .option('--suite <name,..>', `any of ${Object.keys(SUITES).join(', ')}`)
   .option('--scenario <name,..>', `any of ${Object.keys(SCENARIOS).join(', ')}`)

@@ -1,4 +1,4 @@
-// `npm run bench:compare`: reproduces the comparison with Kafka and HAProxy in
+// `node bench/checkout/compare.ts`: reproduces the comparison with Kafka and HAProxy in
 // docs/reference/measurements.md.
 
 import { readFile, writeFile } from 'node:fs/promises';
@@ -59,7 +59,7 @@ async function readRows(rows: readonly number[], path: string): Promise<Report> 
 // Ctrl-C also reaches the child processes. Their failure ends the run, which stops the servers.
 process.once('SIGINT', clearProgress);
 
-const command = new Command('npm run bench:compare --')
+const command = new Command('node bench/checkout/compare.ts')
   .option(
     '--rows <number,..>',
     'rows to measure',

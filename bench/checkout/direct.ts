@@ -25,7 +25,7 @@ type Flags = {
 const notes = 'It takes about eight minutes, and needs an otherwise idle machine.';
 const OPTIMIZING_JVM = ['-XX:TieredStopAtLevel=4', '-Xms2g', '-Xmx2g'];
 
-const command = new Command('npm run bench:direct --')
+const command = new Command('node bench/checkout/direct.ts')
   .addOption(
     new Option('--only <part>', 'measure only this part').choices(['throughput', 'outages']),
   )

@@ -214,7 +214,7 @@ async function main(options: Options): Promise<void> {
   }
 }
 
-const command = new Command('npm run bench:failover --')
+const command = new Command('node bench/checkout/failover.ts')
   .addOption(
     new Option(
       '--only <part>',

@@ -24,7 +24,7 @@ function selectRows(ids: readonly string[]): readonly Row[] {
 }
 
 const legend = Object.fromEntries(ROWS.map(({ id, title }) => [id, title]));
-const command = new Command('npm run bench:mishaps --')
+const command = new Command('node bench/checkout/mishaps.ts')
   .description("Compare an application's results after mishaps, on Kafka and on Headgate.")
   .option('--only <rows>', 'run only these rows, separated by commas')
   .addHelpText('after', formatLegend('\nRows:', legend));

@@ -155,7 +155,7 @@ async function soak(folder: string, minutes: number): Promise<Period[]> {
   }
 }
 
-const command = new Command('npm run bench:soak --')
+const command = new Command('node bench/checkout/soak.ts')
   .option('--minutes <minutes>', 'duration of the load', integerParser(1, 1_440), 20)
   .option('--json', 'print JSON instead of a table')
   .addHelpText('after', `\n${notes}`);

@@ -1,4 +1,4 @@
-// The results of `npm run bench:compare`, as JSON and as a Markdown table.
+// The results of `node bench/checkout/compare.ts`, as JSON and as a Markdown table.
 
 import { formatNumber } from '../../lib/output.ts';
 
@@ -59,7 +59,7 @@ export function parseReports(text: string): Report {
     reports.length === 0 ||
     !reports.every(({ figures }) => Array.isArray(figures) && figures.every(isFigure))
   ) {
-    throw new Error('expected the JSON lines that bench:compare prints');
+    throw new Error('expected the JSON lines that bench/checkout/compare.ts prints');
   }
   const latest = new Map(
     reports.flatMap((report) => report.figures.map(({ row }) => [row, report])),
