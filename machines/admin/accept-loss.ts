@@ -4,13 +4,13 @@ import type { Group, GroupEntry } from '../model/group.ts';
 import { KNOWN_TOPICS_MAX } from '../model/known-topics.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { namesOf } from '../topology/conflicts.ts';
 import {
   guardsState,
   lastReadyTopology,
   updateKnownTopics,
   withoutId,
 } from '../topology/known-topics.ts';
+import { namesOf } from '../topology/topic-uses.ts';
 
 /** An acceptance that is never used must not excuse an accident months later. */
 const ACCEPTANCE_MS = 7 * 86_400_000;

@@ -6,7 +6,7 @@
 
 import { quoteForShell } from '../lib/quote-for-shell.ts';
 import type { TopicInfo, Topology } from '../model/topology.ts';
-import { namesOf } from './conflicts.ts';
+import { namesOf } from './topic-uses.ts';
 
 export type Demand = { readonly topic: string; readonly config: string; readonly expected: string };
 

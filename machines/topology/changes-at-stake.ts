@@ -5,9 +5,9 @@ import type { KnownTopic } from '../model/known-topics.ts';
 import type { Topology } from '../model/topology.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import { type Demand, findDemands, repairCommand } from './changelog-demands.ts';
-import { namesOf } from './conflicts.ts';
 import { conditionOf, guardsState, isAccepted, lastReadyTopology } from './known-topics.ts';
 import { describeRisk, findStateRisks, type StateRisk } from './state-risks.ts';
+import { namesOf } from './topic-uses.ts';
 import { sameTopology } from './topology.ts';
 
 type Context = Pick<DecisionContext, 'behaviour' | 'topics' | 'nowMs'>;

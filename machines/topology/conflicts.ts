@@ -5,6 +5,7 @@
  */
 
 import type { Subtopology, TopicInfo, Topology } from '../model/topology.ts';
+import { namesOf, type Role, type Use, usesOf } from './topic-uses.ts';
 
 /** Clients choose subtopology ids and patterns, so their length in a message must be limited. */
 const NAME_LENGTH_MAX = 250;
@@ -27,9 +28,6 @@ export type Conflict = {
   /** What must precede a start of the unchanged topology. Undefined if that would lose state too. */
   readonly fullStop: string | undefined;
 };
-
-type Role = 'input' | 'input pattern' | 'repartition source' | 'repartition sink' | 'changelog';
-type Use = { readonly name: string; readonly role: Role; readonly subtopologyId: string };
 
 /** The uses that only one of two topologies has, and the topics and patterns that each has at all. */
 type Comparison = {
@@ -188,12 +186,6 @@ function unknownNames(
     .map(({ name }) => name);
 }
 
-/** Returns the topics and patterns that have one of the roles, or all of them if none is given. */
-export function namesOf(topology: Topology, ...roles: readonly Role[]): ReadonlySet<string> {
-  const uses = usesOf(topology).filter(({ role }) => roles.length === 0 || roles.includes(role));
-  return new Set(uses.map(({ name }) => name));
-}
-
 export function subtopologiesById({ subtopologies }: Topology): ReadonlyMap<string, Subtopology> {
   return new Map(subtopologies.map((subtopology) => [subtopology.subtopologyId, subtopology]));
 }
@@ -216,22 +208,6 @@ function usesMissingFrom(others: readonly Use[], uses: readonly Use[]): readonly
       (known.get(use.subtopologyId) ?? new Set<string>()).add(keyOf(use)),
     );
   return uses.filter((use) => known.get(use.subtopologyId)?.has(keyOf(use)) !== true);
-}
-
-function usesOf(topology: Topology): readonly Use[] {
-  const uses: Use[] = [];
-  for (const { subtopologyId, ...lists } of topology.subtopologies) {
-    const add = (role: Role, name: string): number => uses.push({ name, role, subtopologyId });
-    for (const name of lists.sourceTopics) add('input', name);
-    for (const pattern of lists.sourceTopicRegex) add('input pattern', pattern);
-    for (const { name } of lists.repartitionSourceTopics) add('repartition source', name);
-    for (const name of lists.repartitionSinkTopics) add('repartition sink', name);
-    // Nobody writes a source topic that its subtopology reuses as a changelog.
-    const sources = new Set(lists.sourceTopics);
-    for (const { name } of lists.stateChangelogTopics)
-      if (!sources.has(name)) add('changelog', name);
-  }
-  return uses;
 }
 
 function describe({ role, name }: Use): string {

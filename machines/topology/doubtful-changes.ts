@@ -8,7 +8,8 @@ import type { Group } from '../model/group.ts';
 import type { TopicsView } from '../model/topics.ts';
 import type { TopicInfo, Topology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { namesMissingFrom, namesOf, withoutIndex } from './conflicts.ts';
+import { namesMissingFrom, withoutIndex } from './conflicts.ts';
+import { namesOf } from './topic-uses.ts';
 
 /** Journals and keeps every doubt about `next`. Call it before the group takes that topology. */
 export function warnOfDoubts(

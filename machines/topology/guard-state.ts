@@ -10,7 +10,6 @@ import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { type Demand, isUnmet, repairCommand } from './changelog-demands.ts';
 import { type ChangesAtStake, findChangesAtStake, NOTHING_AT_STAKE } from './changes-at-stake.ts';
-import { namesOf } from './conflicts.ts';
 import { findDanger } from './guard-update.ts';
 import { conditionOf, guardsState, knownTopicsOf, updateKnownTopics } from './known-topics.ts';
 import {
@@ -23,6 +22,7 @@ import {
 import { findReset, forgetIds } from './resets.ts';
 import { describeRisk, type StateRisk } from './state-risks.ts';
 import { isUpdateEpoch } from './stored-topologies.ts';
+import { namesOf } from './topic-uses.ts';
 import { replacesTopologyIfEmpty } from './topology.ts';
 
 const COMMANDS_MAX = 3;

@@ -12,11 +12,12 @@ import { type Client, type HeartbeatRequest, heartbeatErrorResponse } from '../s
 import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { announceRefusal } from './changes-at-stake.ts';
-import { type Conflict, findConflict, findGain, namesOf, STOP_ALL } from './conflicts.ts';
+import { type Conflict, findConflict, findGain, STOP_ALL } from './conflicts.ts';
 import { describeUpdate } from './describe-difference.ts';
 import { configureWithSearch } from './internal-topics.ts';
 import { resolveTopology } from './resolve-topology.ts';
 import { isUpdateEpoch, topologyAt } from './stored-topologies.ts';
+import { namesOf } from './topic-uses.ts';
 import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;

@@ -21,7 +21,6 @@ import type { HeartbeatRequest } from '../state/commands.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { writeGroupMetadata } from '../state/group-metadata.ts';
-import { namesOf } from './conflicts.ts';
 import {
   conditionOf,
   guardsState,
@@ -31,6 +30,7 @@ import {
   updateKnownTopics,
   withoutId,
 } from './known-topics.ts';
+import { namesOf } from './topic-uses.ts';
 
 export const UNCONFIRMED_TEXT =
   'A broker reports that a topic of the group was deleted. Waiting for that to be confirmed';

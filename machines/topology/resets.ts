@@ -13,8 +13,8 @@ import { type OffsetsDigest, UNREAD_DIGEST } from '../model/known-topics.ts';
 import { type TopicsView, UNKNOWN_TOPIC_ID } from '../model/topics.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
-import { namesOf } from './conflicts.ts';
 import { conditionOf, lastReadyTopology, updateKnownTopics, withoutId } from './known-topics.ts';
+import { namesOf } from './topic-uses.ts';
 
 /** What the gateway has read from the cluster after a group became empty at `groupEpoch`. */
 export type Stop = {

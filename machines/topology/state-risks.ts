@@ -11,11 +11,11 @@ import { truncateList } from '../lib/truncate-list.ts';
 import type { Subtopology, Topology } from '../model/topology.ts';
 import {
   droppedRepartitionTopics,
-  namesOf,
   RESTORE_NAME,
   shiftedChangelogs,
   withoutIndex,
 } from './conflicts.ts';
+import { namesOf } from './topic-uses.ts';
 
 /**
  * Bounds the comparison of inputs, whose cost can grow with the square of a topology's size. The

@@ -3,9 +3,10 @@
 import type { GroupView } from '../../actors/group-coordinator.ts';
 import type { Group } from '../../machines/model/group.ts';
 import type { Subtopology } from '../../machines/model/topology.ts';
-import { namesOf, subtopologiesById } from '../../machines/topology/conflicts.ts';
+import { subtopologiesById } from '../../machines/topology/conflicts.ts';
 import { effectiveTopology } from '../../machines/topology/resolve-topology.ts';
 import { topologyAt, withdrawnTopologies } from '../../machines/topology/stored-topologies.ts';
+import { namesOf } from '../../machines/topology/topic-uses.ts';
 
 /** The partitions of each topic, which are also those of their tasks. */
 type PartitionsByTopic = Map<string, Set<number>>;

@@ -9,7 +9,7 @@ import {
   unmovableStores,
 } from '../../../../machines/state/reported-stores.ts';
 import { hasStandbyTakeovers } from '../../../../machines/state/takeover-timeout.ts';
-import { namesOf } from '../../../../machines/topology/conflicts.ts';
+import { namesOf } from '../../../../machines/topology/topic-uses.ts';
 import { describeUnknownStores } from '../../../description/unknown-stores.ts';
 import type { Context, Draft } from './finding.ts';
 
