@@ -7,7 +7,7 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { announceRefusal, findChangesAtStake } from './changes-at-stake.ts';
 import { type Conflict, findConflict, STOP_ALL, STOP_INPUT_FIRST } from './conflicts.ts';
 import { describeDifference } from './describe-difference.ts';
-import { describeRemedy, findDanger, KEEP_NAMES } from './guard-update.ts';
+import { describeRemedy, findRunningConflict, KEEP_NAMES } from './guard-update.ts';
 import { highestUpdateEpoch } from './stored-topologies.ts';
 import { sameTopology } from './topology.ts';
 import { dueEpoch, highestEpochUpTo, planReturnTo } from './topology-return.ts';
@@ -118,7 +118,7 @@ export function conflictOf(
   { group }: DecisionBuilder,
   { request, current, topology }: Omit<RefusedJoin, 'isDirect'>,
 ): Conflict | undefined {
-  const conflict = findDanger(group, topology, request.memberId);
+  const conflict = findRunningConflict(group, topology, request.memberId);
   if (conflict !== undefined || dueEpoch(group) !== undefined) return conflict;
   return findConflict(current, topology);
 }

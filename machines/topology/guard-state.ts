@@ -10,7 +10,7 @@ import type { DecisionContext, HeartbeatDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { type Demand, isUnmet, repairCommand } from './changelog-demands.ts';
 import { type ChangesAtStake, findChangesAtStake, NOTHING_AT_STAKE } from './changes-at-stake.ts';
-import { findDanger } from './guard-update.ts';
+import { findRunningConflict } from './guard-update.ts';
 import { conditionOf, guardsState, knownTopicsOf, updateKnownTopics } from './known-topics.ts';
 import {
   acceptLossCommand,
@@ -57,7 +57,7 @@ function wouldAdopt(group: Group, next: Topology, memberId: string, context: Con
   const { topology: current, members } = group;
   if (current === undefined) return false;
   return isUpdateEpoch(group, next.epoch)
-    ? findDanger(group, next, memberId) === undefined
+    ? findRunningConflict(group, next, memberId) === undefined
     : members.size === 0 && replacesTopologyIfEmpty(current, next, context.behaviour);
 }
 

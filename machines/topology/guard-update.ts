@@ -46,9 +46,9 @@ export function guardUpdate(
   invariant(original !== undefined, 'a group with running members must be stored');
   const builder = new DecisionBuilder(original, context);
   const { current, next } = update;
-  const danger = findDanger(group, next, request.memberId);
-  if (danger !== undefined)
-    return reject(builder, update, danger.problem, describeRemedy(danger, admitting, next));
+  const conflict = findRunningConflict(group, next, request.memberId);
+  if (conflict !== undefined)
+    return reject(builder, update, conflict.problem, describeRemedy(conflict, admitting, next));
   // `awaitPatterns` has ensured that a join with patterns has a conclusive search result.
   const configured = limitTasks(
     configureWithSearch(next, request.patternSearch, context.topics, context.behaviour),
@@ -102,7 +102,11 @@ function runningEpochs({ members }: Group, memberId: string): readonly number[] 
  * group's topology has no conflict with any of them, so it stands in for one that is not stored, as
  * long as the update only removes from it.
  */
-export function findDanger(group: Group, next: Topology, memberId: string): Conflict | undefined {
+export function findRunningConflict(
+  group: Group,
+  next: Topology,
+  memberId: string,
+): Conflict | undefined {
   const { topology: current = next } = group;
   for (const epoch of runningEpochs(group, memberId)) {
     const stored = topologyAt(group, epoch);
