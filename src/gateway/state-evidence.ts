@@ -29,10 +29,9 @@ import type { OffsetSource } from '../lag/ports.ts';
 import { sleep } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import { UpstreamError } from '../upstream/upstream-error.ts';
+import { rejection, UpstreamError } from '../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../wire/messages/offset-fetch.ts';
-import { rejection } from './placeholder/failure.ts';
 import type { Placeholders } from './placeholder/placeholders.ts';
 
 export type StateEvidenceDependencies = {

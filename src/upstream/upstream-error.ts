@@ -1,4 +1,4 @@
-import { errorCode, errorName } from '../wire/errors.ts';
+import { ERROR_CODES, errorCode, errorName } from '../wire/errors.ts';
 
 /**
  * Why an upstream operation failed.
@@ -31,6 +31,14 @@ export class UpstreamError extends Error {
 export function undefinedIfUnreachable(error: unknown): undefined {
   if (error instanceof UpstreamError && error.fault === 'unreachable') return undefined;
   throw error;
+}
+
+/** Converts an error code in a broker's response to an exception. */
+export function rejection(api: string, code: number): UpstreamError {
+  return new UpstreamError(
+    code === ERROR_CODES.GROUP_AUTHORIZATION_FAILED ? 'forbidden' : 'rejected',
+    `The upstream broker rejected ${api} with ${formatErrorCode(code)}`,
+  );
 }
 
 /** Formats an error code by name, or by number if Headgate does not know it. */

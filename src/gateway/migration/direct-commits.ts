@@ -1,8 +1,8 @@
 import type { ImportedMember } from '../../../machines/migration/commands.ts';
 import { sleep } from '../../lib/clock.ts';
+import { rejection } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
-import { rejection } from '../placeholder/failure.ts';
 import { type Inspection, memberBlocker, REBALANCING } from './blockers.ts';
 import { COMMIT_APIS } from './gated-requests.ts';
 import { failureBlocker, type RunDependencies } from './migration-run.ts';

@@ -1,7 +1,7 @@
 /** Classifies the errors of a placeholder, the gateway's own member in an upstream group. */
 
 import { errorMessage } from '../../../machines/lib/error-message.ts';
-import { formatErrorCode, UpstreamError } from '../../upstream/upstream-error.ts';
+import { UpstreamError } from '../../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 
 /**
@@ -18,14 +18,6 @@ export type Failure = {
 };
 
 export const FENCED_TEXT = 'Another gateway has taken over this group';
-
-/** Converts an error code in a broker's response to an exception. */
-export function rejection(api: string, code: number): UpstreamError {
-  return new UpstreamError(
-    code === ERROR_CODES.GROUP_AUTHORIZATION_FAILED ? 'forbidden' : 'rejected',
-    `The upstream broker rejected ${api} with ${formatErrorCode(code)}`,
-  );
-}
 
 /** Classifies an exception from one of the placeholder's requests. */
 export function toFailure(groupId: string, error: unknown): Failure {

@@ -33,11 +33,10 @@ import { namesOf } from '../../../machines/topology/topic-uses.ts';
 import { OPERATION_CODES } from '../../security/authorize.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
-import { UpstreamError } from '../../upstream/upstream-error.ts';
+import { rejection, UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
-import { rejection } from './failure.ts';
 import type { PlaceholderIdentity } from './requests.ts';
 
 export type OffsetRetentionDependencies = {

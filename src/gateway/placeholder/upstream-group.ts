@@ -1,9 +1,9 @@
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
+import { rejection } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
 import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import type { PlaceholderAssignment } from './assignment.ts';
-import { rejection } from './failure.ts';
 import { INSTANCE_ID_PREFIX, readPlaceholder } from './protocols.ts';
 
 /** The classic group that holds a streams group's offsets in the cluster. */
