@@ -20,6 +20,7 @@
  */
 
 import type { Clock, Log } from '../../../actors/ports.ts';
+import { putLast } from '../../../machines/lib/put-last.ts';
 import { hasTemporarilyLeft } from '../../../machines/membership/static-member.ts';
 import type { Group } from '../../../machines/model/group.ts';
 import { JOIN_EPOCH, shardOf } from '../../../machines/model/ids.ts';
@@ -124,11 +125,8 @@ export class ForeignPlaceholders {
   foreignCommitHeard(groupId: string, memberId: string): void {
     if (this.#deps.isClaimed(groupId) || groupId.length + memberId.length > COMMITTER_CHARS_MAX)
       return;
-    this.#committers.delete(groupId);
-    this.#committers.set(groupId, { memberId, atMs: this.#deps.clock.monotonicMs() });
-    if (this.#committers.size <= COMMITTERS_MAX) return;
-    const [oldest = groupId] = this.#committers.keys();
-    this.#committers.delete(oldest);
+    const committer = { memberId, atMs: this.#deps.clock.monotonicMs() };
+    putLast(this.#committers, groupId, committer, COMMITTERS_MAX);
   }
 
   /** Whether the member has sent such a commit, so that even its leave or join shows a former member. */
