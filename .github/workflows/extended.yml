@@ -18,13 +18,13 @@ jobs:
       matrix:
         part: [unit, processes, applications, direct-mode, models, assignors, java, console, diagnosis, protocol, cluster, server, install]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/toolchain
       # The script installs the Kubernetes tools with micromamba.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/run --extended ${{ matrix.part }}
 
   search:
@@ -35,7 +35,7 @@ jobs:
       matrix:
         search: [--models all --minutes 60, --applications 40, --verdicts 40]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/toolchain

@@ -19,7 +19,7 @@ jobs:
       matrix:
         part: [check, unit, processes, applications, direct-mode, models, assignors, java, console, diagnosis, protocol, cluster, server, install]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The compatibility tests build the last release from its commit.
           fetch-depth: 0
@@ -32,7 +32,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: docker build -f docs/examples/deployment/Dockerfile -t headgate .

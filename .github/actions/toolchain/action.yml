@@ -4,11 +4,11 @@ description: Installs the releases of Node.js, Java and Maven that Headgate requ
 runs:
   using: composite
   steps:
-    - uses: actions/setup-node@v5
+    - uses: actions/setup-node@v7
       with:
         node-version: 26
         package-manager-cache: false
-    - uses: actions/setup-java@v5
+    - uses: actions/setup-java@v6
       with:
         distribution: temurin
         java-version: 25
