@@ -29,9 +29,9 @@ import type { OffsetSource } from '../lag/ports.ts';
 import { sleep } from '../lib/clock.ts';
 import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
+import { fetchGroupOffsets } from '../upstream/fetch-group-offsets.ts';
 import { rejection, UpstreamError } from '../upstream/upstream-error.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
-import { SINGLE_GROUP_FETCH_MAX } from '../wire/messages/offset-fetch.ts';
 import type { Placeholders } from './placeholder/placeholders.ts';
 
 export type StateEvidenceDependencies = {
@@ -174,14 +174,11 @@ export class StateEvidence implements GroupWatcher {
 
   /** Fails while a transaction has pending offsets, whose later commit would look like a reset. */
   async #readOffsets(groupId: string): Promise<Offsets> {
-    const request = { groupId, topics: null, requireStable: true };
-    const response = await this.#deps.upstream.withCoordinator(groupId, (coordinator) =>
-      coordinator.request('OffsetFetch', request, { cap: SINGLE_GROUP_FETCH_MAX }),
-    );
+    const topics = await fetchGroupOffsets(this.#deps.upstream, groupId, { requireStable: true });
     const offsets = new Map<string, ReadonlyMap<number, bigint>>();
-    for (const { errorCode } of [response, ...response.topics.flatMap((each) => each.partitions)])
+    for (const { errorCode } of topics.flatMap(({ partitions }) => partitions))
       if (errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', errorCode);
-    for (const { name, partitions } of response.topics) {
+    for (const { name, partitions } of topics) {
       const committed = partitions
         .filter(({ committedOffset }) => committedOffset >= 0n)
         .map(({ partitionIndex, committedOffset }) => [partitionIndex, committedOffset] as const);

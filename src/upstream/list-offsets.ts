@@ -1,7 +1,7 @@
 import { ERROR_CODES } from '../wire/errors.ts';
 import { CONSUMER_REPLICA_ID, READ_COMMITTED } from '../wire/messages/list-offsets.ts';
-import { SINGLE_GROUP_FETCH_MAX } from '../wire/messages/offset-fetch.ts';
 import type { TopicPartition, UpstreamClient } from './client.ts';
+import { fetchGroupOffsets } from './fetch-group-offsets.ts';
 import { formatErrorCode } from './upstream-error.ts';
 
 /** An offset, or why there is none. */
@@ -46,7 +46,7 @@ export async function listOffsets(
 /**
  * Asks a group's coordinator for its committed offsets. A partition without a commit has offset 0.
  *
- * @throws UpstreamError if the coordinator cannot be reached.
+ * @throws UpstreamError if the coordinator cannot be reached, or returns an error for the group.
  */
 export async function committedOffsets(
   upstream: Pick<UpstreamClient, 'withCoordinator'>,
@@ -57,11 +57,9 @@ export async function committedOffsets(
     name,
     partitionIndexes: [...indexes],
   }));
-  const response = await upstream.withCoordinator(groupId, (coordinator) =>
-    coordinator.request('OffsetFetch', { groupId, topics }, { cap: SINGLE_GROUP_FETCH_MAX }),
-  );
+  const fetched = await fetchGroupOffsets(upstream, groupId, { topics });
   const offsets = new Map<string, ListedOffset>();
-  for (const topic of response.topics ?? []) {
+  for (const topic of fetched) {
     for (const { partitionIndex, errorCode, committedOffset } of topic.partitions) {
       const key = `${topic.name}:${partitionIndex}`;
       if (errorCode !== ERROR_CODES.NONE) offsets.set(key, { reason: formatErrorCode(errorCode) });
@@ -70,7 +68,7 @@ export async function committedOffsets(
   }
   return ({ topic, partition }) =>
     offsets.get(`${topic}:${partition}`) ?? {
-      reason: `the coordinator returned no committed offset (${formatErrorCode(response.errorCode)})`,
+      reason: 'the coordinator returned no committed offset',
     };
 }
 

@@ -1,8 +1,7 @@
 import type { ImportedMember } from '../../../machines/migration/commands.ts';
 import { sleep } from '../../lib/clock.ts';
-import { rejection } from '../../upstream/upstream-error.ts';
+import { fetchGroupOffsets } from '../../upstream/fetch-group-offsets.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import { type Inspection, memberBlocker, REBALANCING } from './blockers.ts';
 import { COMMIT_APIS } from './gated-requests.ts';
 import { failureBlocker, type RunDependencies } from './migration-run.ts';
@@ -119,13 +118,10 @@ export class DirectCommits {
       requested.set(topic, entry);
       for (const partition of partitions) entry.partitionIndexes.push(partition);
     }
-    const request = { groupId, topics: [...requested.values()], requireStable: true };
-    const response = await this.#deps.upstream.withCoordinator(groupId, (coordinator) =>
-      coordinator.request('OffsetFetch', request, { cap: SINGLE_GROUP_FETCH_MAX }),
-    );
-    if (response.errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', response.errorCode);
+    const query = { topics: [...requested.values()], requireStable: true };
+    const topics = await fetchGroupOffsets(this.#deps.upstream, groupId, query);
     const offsets = new Map<string, bigint | 'unstable'>();
-    for (const { name, partitions } of response.topics) {
+    for (const { name, partitions } of topics) {
       for (const { partitionIndex, committedOffset, errorCode } of partitions) {
         const key = `${name}-${partitionIndex}`;
         if (errorCode === ERROR_CODES.NONE) offsets.set(key, committedOffset);

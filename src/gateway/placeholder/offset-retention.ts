@@ -33,10 +33,10 @@ import { namesOf } from '../../../machines/topology/topic-uses.ts';
 import { OPERATION_CODES } from '../../security/authorize.ts';
 import { highestCommonVersion } from '../../upstream/broker-versions.ts';
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
+import { type FetchedTopics, fetchGroupOffsets } from '../../upstream/fetch-group-offsets.ts';
 import { rejection, UpstreamError } from '../../upstream/upstream-error.ts';
 import { apis, type RequestInput, type ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import type { PlaceholderIdentity } from './requests.ts';
 
 export type OffsetRetentionDependencies = {
@@ -65,8 +65,6 @@ type CommittedPartition = {
   readonly committedOffset: bigint;
   readonly committedMetadata: string | null;
 };
-
-type FetchedTopics = ResponseOf<'OffsetFetch'>['topics'];
 
 /** The last OffsetCommit version with a retention time. */
 export const RETENTION_COMMIT_VERSION = 4;
@@ -231,9 +229,10 @@ async function commitStableOffsets(
   groupId: string,
   { memberId, generationId }: PlaceholderIdentity,
 ): Promise<readonly string[]> {
+  const fetchStableOffsets = () => fetchGroupOffsets(broker, groupId, { requireStable: true });
   // The first fetch only supplies the names, because the ids must be older than the offsets.
-  const idsBefore = await readTopicIds(broker, await fetchStableOffsets(broker, groupId));
-  const fetched = await fetchStableOffsets(broker, groupId);
+  const idsBefore = await readTopicIds(broker, await fetchStableOffsets());
+  const fetched = await fetchStableOffsets();
   const member = { groupId, memberId, generationIdOrMemberEpoch: generationId };
   const committed: ResponseOf<'OffsetCommit'>['topics'][number][] = [];
   const commit = async (topics: RequestInput<'OffsetCommit'>['topics'] = []): Promise<void> => {
@@ -271,19 +270,6 @@ async function commitStableOffsets(
     }
   }
   return [...denied];
-}
-
-async function fetchStableOffsets(
-  broker: BrokerRequester,
-  groupId: string,
-): Promise<FetchedTopics> {
-  const { errorCode, topics } = await broker.request(
-    'OffsetFetch',
-    { groupId, topics: null, requireStable: true },
-    { cap: SINGLE_GROUP_FETCH_MAX },
-  );
-  if (errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', errorCode);
-  return topics;
 }
 
 /**

@@ -1,8 +1,8 @@
 import type { BrokerRequester, UpstreamClient } from '../../upstream/client.ts';
+import { fetchGroupOffsets } from '../../upstream/fetch-group-offsets.ts';
 import { rejection } from '../../upstream/upstream-error.ts';
 import type { ResponseOf } from '../../wire/apis.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
-import { SINGLE_GROUP_FETCH_MAX } from '../../wire/messages/offset-fetch.ts';
 import type { PlaceholderAssignment } from './assignment.ts';
 import { INSTANCE_ID_PREFIX, readPlaceholder } from './protocols.ts';
 
@@ -128,10 +128,7 @@ export async function readOffsetSum(
   upstream: Pick<UpstreamClient, 'withCoordinator'>,
   groupId: string,
 ): Promise<bigint> {
-  const { errorCode, topics } = await upstream.withCoordinator(groupId, (broker) =>
-    broker.request('OffsetFetch', { groupId, topics: null }, { cap: SINGLE_GROUP_FETCH_MAX }),
-  );
-  if (errorCode !== ERROR_CODES.NONE) throw rejection('OffsetFetch', errorCode);
+  const topics = await fetchGroupOffsets(upstream, groupId);
   return topics
     .flatMap(({ partitions }) => partitions)
     .reduce((sum, { committedOffset }) => sum + committedOffset, 0n);
