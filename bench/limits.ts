@@ -1,6 +1,7 @@
 // Measures whether the server stays responsive while other clients flood it with requests, and how
 // its CPU time and memory grow when the input becomes ten times larger.
 
+import '../src/lib/exit-on-old-node.js';
 import type { ChildProcess } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { connect } from 'node:net';

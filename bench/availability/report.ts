@@ -1,5 +1,6 @@
 // `node bench/availability/report.ts`: turns the results of one or more runs into tables and a chart.
 
+import '../../src/lib/exit-on-old-node.js';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { errorMessage } from '../../machines/lib/error-message.ts';

@@ -1,5 +1,6 @@
 // `node bench/availability/run.ts`: measures how long stateful tasks pause during routine operations.
 
+import '../../src/lib/exit-on-old-node.js';
 import { existsSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { Command } from 'commander';

@@ -5,6 +5,7 @@
  * a clone of the repository because it uses the tests' fake cluster.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { throwIfError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';

@@ -1,6 +1,7 @@
 // `node bench/checkout/compare.ts`: reproduces the comparison with Kafka and HAProxy in
 // docs/reference/measurements.md.
 
+import '../../src/lib/exit-on-old-node.js';
 import { readFile, writeFile } from 'node:fs/promises';
 import { Command } from 'commander';
 import { errorMessage } from '../../machines/lib/error-message.ts';

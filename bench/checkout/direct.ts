@@ -3,6 +3,7 @@
  * repository, Linux, Java and Maven.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

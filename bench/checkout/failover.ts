@@ -6,6 +6,7 @@
  * `--only handover` instead compares a store with empty segments and one with full segments.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { deepStrictEqual, strictEqual } from 'node:assert';
 import { readFileSync, statSync } from 'node:fs';
 import { loadavg } from 'node:os';

@@ -4,6 +4,7 @@
  * uses the tests' fake cluster. It needs a clone of the repository, and Linux.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { loadavg } from 'node:os';
 import { throwIfError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';

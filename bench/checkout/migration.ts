@@ -6,6 +6,7 @@
  * Maven.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { deepStrictEqual } from 'node:assert';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KAFKA_VERSION } from '../../test/support/kafka/java-program.ts';

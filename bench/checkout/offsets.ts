@@ -1,6 +1,7 @@
 // Measures how a standalone server's CPU time for committing, loading and deleting offsets grows
 // from 1,000 to 10,000 partitions of one topic. Fails if a step costs more than 15 times as much.
 
+import '../../src/lib/exit-on-old-node.js';
 import type { ChildProcess } from 'node:child_process';
 import { ClientConnection } from '../../src/client/connection.ts';
 import { errorName } from '../../src/wire/errors.ts';

@@ -7,6 +7,7 @@
  * Maven.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { formatHostPort } from '../../src/lib/host-port.ts';
 import { HeadgateProcess } from '../../test/support/headgate-process.ts';
 import { Deployment, KEYS, PARTITIONS } from '../../test/support/kafka/deployment.ts';

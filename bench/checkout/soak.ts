@@ -3,6 +3,7 @@
  * descriptors or store grow. It needs Linux, a checkout, JDK 25, Maven, kcat and chromium.
  */
 
+import '../../src/lib/exit-on-old-node.js';
 import { deepStrictEqual } from 'node:assert';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

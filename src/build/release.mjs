@@ -3,6 +3,7 @@
 //
 //   npm run release:build [-- TAG]
 
+import '../lib/exit-on-old-node.js';
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

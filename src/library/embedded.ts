@@ -1,5 +1,6 @@
 /** The entry point `headgate`. Its types are declared in embedded-api.d.ts. */
 
+import './throw-on-old-node.ts';
 import { rejectUnknownOptions } from '../client/validate.ts';
 import { ConfigError, resolveConfig } from '../config/resolve.ts';
 import { formatHostPort } from '../lib/host-port.ts';

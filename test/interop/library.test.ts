@@ -160,6 +160,7 @@ async function runResetScenario(
 
 async function runRecordWorkers(bootstrap: string): Promise<void> {
   const script = join(projectRoot, 'docs/examples/worker/record-worker.mjs');
+  const sources = new URL('../support/library-sources.ts', import.meta.url).href;
   const output = { stdout: '', stderr: '' };
   const lines = () => output.stdout.split('\n').slice(0, -1);
   const patiently = { timeoutMs: 60_000, details: () => JSON.stringify(output) };
@@ -171,7 +172,7 @@ async function runRecordWorkers(bootstrap: string): Promise<void> {
       kcat.stdin.end(`${value}\n`);
       expect(await once(kcat, 'close')).to.deep.equal([0, null]);
     }
-    const worker = spawn(process.execPath, [script, bootstrap]);
+    const worker = spawn(process.execPath, ['--import', sources, script, bootstrap]);
     const closed = once(worker, 'close');
     for (const name of ['stdout', 'stderr'] as const) {
       worker[name].on('data', (chunk) => {
