@@ -18,10 +18,7 @@ import {
 import { inTemporaryFolder } from '../../support/temporary-folder.ts';
 
 const TRIALS_PER_FILE = IS_EXTENDED ? 400 : 6;
-const RELEASED_STORE = new URL(
-  '../../../../test/compatibility/fixtures/standalone',
-  import.meta.url,
-);
+const RELEASED_STORE = new URL('../../compatibility/fixtures/standalone', import.meta.url);
 
 type Damage = (bytes: Buffer, random: SeededRandom) => Buffer;
 const flip: Damage = (bytes, random) => flipBit(bytes, random.below(bytes.length * 8));
