@@ -18,8 +18,7 @@ export class TimerMap<V> {
   }
 
   set(key: TimerKey, value: V): void {
-    const values = this.#byGroup.get(groupOf(key)) ?? new Map<string, V>();
-    this.#byGroup.set(groupOf(key), values.set(nameOf(key), value));
+    this.#byGroup.getOrInsertComputed(groupOf(key), () => new Map()).set(nameOf(key), value);
   }
 
   delete(key: TimerKey): void {

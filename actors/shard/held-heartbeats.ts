@@ -13,8 +13,7 @@ export class HeldHeartbeats {
   }
 
   add(memberId: string, command: AnyCommand): void {
-    const held = this.#byGroup.get(command.groupId) ?? new Map<string, AnyCommand>();
-    this.#byGroup.set(command.groupId, held.set(memberId, command));
+    this.#byGroup.getOrInsertComputed(command.groupId, () => new Map()).set(memberId, command);
   }
 
   /** Returns the members in the order of their heartbeats. */

@@ -52,8 +52,7 @@ export async function loadShard(
   for (const record of marks.values()) {
     if (record.value === null) continue;
     const { groupId, memberId } = record;
-    const orphanIds = orphanedMarks.get(groupId) ?? [];
-    orphanedMarks.set(groupId, orphanIds);
+    const orphanIds = orphanedMarks.getOrInsert(groupId, []);
     const entry = entries.get(groupId);
     const hasDeparted = record.value.departure !== undefined;
     if (entry?.group !== undefined && entry.group.members.has(memberId) !== hasDeparted)

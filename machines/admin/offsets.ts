@@ -368,9 +368,7 @@ function readersByTopic(topology: Topology | undefined): ReadonlyMap<string, rea
   const readers = new Map<string, string[]>();
   for (const subtopology of topology?.subtopologies ?? []) {
     for (const topic of inputTopics(subtopology)) {
-      const ids = readers.get(topic) ?? [];
-      ids.push(subtopology.subtopologyId);
-      readers.set(topic, ids);
+      readers.getOrInsert(topic, []).push(subtopology.subtopologyId);
     }
   }
   return readers;

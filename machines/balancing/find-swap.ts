@@ -134,8 +134,7 @@ function* sumLoads({ group, ratesOf, thresholds, gains }: SwapProblem): Generato
     const tasks: Task[] = [];
     tasksByOwner.set(owner, tasks);
     for (const { subtopologyId, partitions } of member.assigned.active) {
-      const peers = tasksBySubtopology.get(subtopologyId) ?? [];
-      tasksBySubtopology.set(subtopologyId, peers);
+      const peers = tasksBySubtopology.getOrInsert(subtopologyId, []);
       for (const partition of partitions) {
         const key = taskKey(subtopologyId, partition);
         const gain = gains?.get(key) ?? thresholds.gain;

@@ -103,7 +103,7 @@ function indexProcesses({ members }: Group, kind: ProcessSelector['kind']): Proc
   for (const member of members.values()) {
     namesOf(member, kind).forEach((name, position) => {
       const byName = position === 0 ? index.configured : index.other;
-      byName.set(name, (byName.get(name) ?? new Set<string>()).add(member.processId));
+      byName.getOrInsertComputed(name, () => new Set()).add(member.processId);
     });
   }
   return index;

@@ -115,11 +115,7 @@ class ChangeIndexByTask {
   /** Returns the mutable entries of a subtopology, indexed by partition. */
   partitionsOf(subtopologyId: string): (number | undefined)[] {
     if (subtopologyId === this.#lastSubtopologyId) return this.#last;
-    let changeIndexes = this.#bySubtopology.get(subtopologyId);
-    if (changeIndexes === undefined) {
-      changeIndexes = [];
-      this.#bySubtopology.set(subtopologyId, changeIndexes);
-    }
+    const changeIndexes = this.#bySubtopology.getOrInsert(subtopologyId, []);
     this.#lastSubtopologyId = subtopologyId;
     this.#last = changeIndexes;
     return changeIndexes;

@@ -19,8 +19,7 @@ export function* splitByOwner(
   let visited = 0;
   for (const { memberId, assigned, pendingRevocation } of members.values()) {
     for (const { subtopologyId, partitions } of [...assigned.active, ...pendingRevocation.active]) {
-      const byPartition = owners.get(subtopologyId) ?? [];
-      owners.set(subtopologyId, byPartition);
+      const byPartition = owners.getOrInsert(subtopologyId, []);
       for (const partition of partitions) byPartition[partition] = memberId;
     }
     if (++visited % MEMBERS_PER_YIELD === 0) yield;
@@ -30,9 +29,7 @@ export function* splitByOwner(
     const byOwner = new Map<string | undefined, MutableTaskList>();
     forEachTask(moveGroup.tasks, (subtopologyId, partition) => {
       const owner = owners.get(subtopologyId)?.[partition];
-      const tasks = byOwner.get(owner) ?? [];
-      byOwner.set(owner, tasks);
-      appendTask(tasks, subtopologyId, partition);
+      appendTask(byOwner.getOrInsert(owner, []), subtopologyId, partition);
     });
     return Array.from(byOwner, ([owner, tasks]) => ({ ...moveGroup, owner, tasks }));
   });

@@ -268,9 +268,8 @@ function partitionsRead(tasks: TaskList, inputs: InputTopics): readonly TopicPar
 function mergeTopics(read: readonly TopicPartitions[]): readonly TopicPartitions[] {
   const byTopic = new Map<string, Set<number>>();
   for (const { topic, partitions } of read) {
-    const merged = byTopic.get(topic) ?? new Set();
+    const merged = byTopic.getOrInsertComputed(topic, () => new Set());
     for (const partition of partitions) merged.add(partition);
-    byTopic.set(topic, merged);
   }
   return [...byTopic]
     .sort(([a], [b]) => byCodeUnits(a, b))

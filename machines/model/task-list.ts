@@ -26,9 +26,8 @@ export function toTaskList(entries: readonly TaskIds[]): TaskList {
   if (isOrdered(entries)) return entries;
   const bySubtopology = new Map<string, Set<number>>();
   for (const { subtopologyId, partitions } of entries) {
-    const seen = bySubtopology.get(subtopologyId) ?? new Set<number>();
+    const seen = bySubtopology.getOrInsertComputed(subtopologyId, () => new Set());
     for (const partition of partitions) seen.add(partition);
-    bySubtopology.set(subtopologyId, seen);
   }
   return [...bySubtopology]
     .filter(([, partitions]) => partitions.size > 0)

@@ -36,8 +36,7 @@ export function assignmentConfigs(
   const value = settings.assignorMissing ?? selected;
   if (withAssignor && value !== undefined) configs.push({ key: ASSIGNOR_KEY, value });
   configs.sort((a, b) => byCodeUnits(a.key, b.key));
-  const variants = configCache.get(settings) ?? new Map<boolean, readonly KeyValue[]>();
-  configCache.set(settings, variants.set(withAssignor, configs));
+  configCache.getOrInsertComputed(settings, () => new Map()).set(withAssignor, configs);
   return configs;
 }
 

@@ -203,10 +203,7 @@ function usesMissingFrom(others: readonly Use[], uses: readonly Use[]): readonly
   const keyOf = ({ role, name }: Use): string => `${role}:${name}`;
   const known = new Map<string, Set<string>>();
   for (const use of others)
-    known.set(
-      use.subtopologyId,
-      (known.get(use.subtopologyId) ?? new Set<string>()).add(keyOf(use)),
-    );
+    known.getOrInsertComputed(use.subtopologyId, () => new Set()).add(keyOf(use));
   return uses.filter((use) => known.get(use.subtopologyId)?.has(keyOf(use)) !== true);
 }
 

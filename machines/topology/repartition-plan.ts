@@ -285,9 +285,7 @@ function copartitionSets(subtopologies: readonly Subtopology[]): readonly Copart
       const names = copartitionedTopics(subtopology, group);
       positions.set(names, positions.size);
       for (const name of names) {
-        const groups = groupsByTopic.get(name) ?? [];
-        groups.push(names);
-        groupsByTopic.set(name, groups);
+        groupsByTopic.getOrInsert(name, []).push(names);
       }
     }
   }

@@ -147,7 +147,7 @@ function sourceFinder(
   const writers = new Map<string, Set<Subtopology>>();
   for (const subtopology of subtopologies) {
     for (const name of subtopology.repartitionSinkTopics)
-      writers.set(name, (writers.get(name) ?? new Set<Subtopology>()).add(subtopology));
+      writers.getOrInsertComputed(name, () => new Set()).add(subtopology);
   }
   return (start) => {
     const reached = new Set([start]);

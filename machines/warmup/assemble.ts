@@ -89,9 +89,7 @@ function append(
   member: number,
   { subtopologyId, partition }: { readonly subtopologyId: string; readonly partition: number },
 ): void {
-  const tasks = byMember.get(member) ?? [];
-  appendTask(tasks, subtopologyId, partition);
-  byMember.set(member, tasks);
+  appendTask(byMember.getOrInsert(member, []), subtopologyId, partition);
 }
 
 /**

@@ -15,9 +15,9 @@ export function findParts(
   const parts = new Map<string, Set<MovePart>>();
   const partCounts: Partial<Record<MovePart, number>> = {};
   const add = (memberId: string, part: MovePart): void => {
-    const own = parts.get(memberId) ?? new Set();
+    const own = parts.getOrInsertComputed(memberId, () => new Set());
     if (own.has(part)) return;
-    parts.set(memberId, own.add(part));
+    own.add(part);
     partCounts[part] = (partCounts[part] ?? 0) + 1;
   };
   const canMeasure = builder.context.changelogSizes !== undefined;

@@ -270,9 +270,7 @@ function collectWaits({ index, plans }: RefinerState): WarmupWaits {
   forEachMovement(index, (movement, subtopologyId, partition) => {
     const wait = plans[movement]?.wait;
     if (wait === undefined) return;
-    const byPartition = waits.get(subtopologyId) ?? [];
-    byPartition[partition] = wait;
-    waits.set(subtopologyId, byPartition);
+    waits.getOrInsert(subtopologyId, [])[partition] = wait;
   });
   return waits;
 }

@@ -374,10 +374,9 @@ export class Reports {
         if (movement === NONE || offset === NOT_STARTED) continue;
         if (processOf(index, index.holders[movement] ?? NONE) === process) continue;
         if (replicasOn(index, movement, process).length > 0) continue;
-        const offsets = this.#diskOffsets.get(movement) ?? new Map<number, bigint>();
+        const offsets = this.#diskOffsets.getOrInsertComputed(movement, () => new Map());
         const other = offsets.get(process);
         if (other === undefined || offset > other) offsets.set(process, offset);
-        this.#diskOffsets.set(movement, offsets);
       }
     }
   }

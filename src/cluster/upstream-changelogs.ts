@@ -97,15 +97,12 @@ export class UpstreamChangelogs implements ChangelogsPort {
       const { topic, partition } = entry;
       const range = rangeOf?.(entry) ?? { reason: `no response within ${query.timeoutMs} ms` };
       const highWatermark = 'end' in range ? range.highWatermark : 'unknown';
-      highWatermarks.set(
-        topic,
-        (highWatermarks.get(topic) ?? new Map()).set(partition, highWatermark),
-      );
+      highWatermarks.getOrInsertComputed(topic, () => new Map()).set(partition, highWatermark);
       if (entry.isOnlySampled) continue;
       const size = 'end' in range ? range.end - range.start : 'unknown';
-      byTopic.set(topic, (byTopic.get(topic) ?? new Map()).set(partition, size));
+      byTopic.getOrInsertComputed(topic, () => new Map()).set(partition, size);
       if ('end' in range)
-        endOffsets.set(topic, (endOffsets.get(topic) ?? new Map()).set(partition, range.end));
+        endOffsets.getOrInsertComputed(topic, () => new Map()).set(partition, range.end);
       else this.#log.warn({ groupId, ...entry, ...range }, UNKNOWN_SIZE);
     }
     const sizes = { measuredAtMs, byTopic, endOffsets, highWatermarks };

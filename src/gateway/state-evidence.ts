@@ -236,10 +236,9 @@ export class StateEvidence implements GroupWatcher {
   async #readConfigs(demands: readonly Demand[]): Promise<JoinEvidence['changelogConfigs']> {
     const wanted = new Map<string, Map<string, string>>();
     for (const { topic, config, expected } of demands)
-      wanted.set(
-        topic,
-        (wanted.get(topic) ?? new Map([['cleanup.policy', '']])).set(config, expected),
-      );
+      wanted
+        .getOrInsertComputed(topic, () => new Map([['cleanup.policy', '']]))
+        .set(config, expected);
     try {
       return (await fetchTopicConfigs(wanted, this.#deps.upstream)).configs;
     } catch (error) {

@@ -207,9 +207,8 @@ async function fetchFirst(
 function mergeTopics(items: readonly Wanted[]): { name: string; partitionIndexes: number[] }[] {
   const byTopic = new Map<string, Set<number>>();
   for (const { topic, partitions } of items) {
-    const merged = byTopic.get(topic) ?? new Set();
+    const merged = byTopic.getOrInsertComputed(topic, () => new Set());
     for (const partition of partitions) merged.add(partition);
-    byTopic.set(topic, merged);
   }
   return Array.from(byTopic, ([name, merged]) => ({ name, partitionIndexes: [...merged] }));
 }
@@ -220,8 +219,7 @@ function answersIn<P extends ErrorCode & { readonly partitionIndex: number }>(
 ): (item: Wanted) => readonly Answer[] {
   const byTopic = new Map<string, Map<number, Answer>>();
   for (const { name, partitions } of topics) {
-    const answers = byTopic.get(name) ?? new Map<number, Answer>();
-    byTopic.set(name, answers);
+    const answers = byTopic.getOrInsertComputed(name, () => new Map());
     for (const entry of partitions) {
       const { partitionIndex, errorCode } = entry;
       answers.set(partitionIndex, errorCode === ERROR_CODES.NONE ? offsetOf(entry) : { errorCode });

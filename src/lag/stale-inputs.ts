@@ -74,7 +74,6 @@ export function findWithdrawnTopics(
 }
 
 function add(byTopic: PartitionsByTopic, name: string, partitions: readonly number[]): void {
-  const known = byTopic.get(name) ?? new Set<number>();
+  const known = byTopic.getOrInsertComputed(name, () => new Set());
   for (const partition of partitions) known.add(partition);
-  byTopic.set(name, known);
 }

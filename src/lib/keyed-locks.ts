@@ -15,8 +15,7 @@ export class KeyedLocks {
 
   /** Runs `work` after all earlier work on these keys has succeeded or failed. */
   async run<T>(groupId: string, keys: readonly string[], work: () => Promise<T>): Promise<T> {
-    const tails = this.tails.get(groupId) ?? new Map<string, Promise<void>>();
-    this.tails.set(groupId, tails);
+    const tails = this.tails.getOrInsertComputed(groupId, () => new Map());
     const predecessors = keys.flatMap((key) => tails.get(key) ?? []);
     const { promise: done, resolve: release } = Promise.withResolvers<void>();
     for (const key of keys) tails.set(key, done);

@@ -83,11 +83,10 @@ function indexElements(description: TopologyDescription): Elements {
     name: string,
     values: Partial<Record<Field, readonly string[]>>,
   ) => {
-    const fields: Fields = elements[kind].get(name) ?? new Map();
-    elements[kind].set(name, fields);
+    const fields = elements[kind].getOrInsertComputed(name, () => new Map());
     for (const field of FIELDS) {
       for (const value of values[field] ?? [])
-        fields.set(field, (fields.get(field) ?? new Set<string>()).add(value));
+        fields.getOrInsertComputed(field, () => new Set()).add(value);
     }
   };
   for (const { id, global, nodes } of linkDescription(description)) {

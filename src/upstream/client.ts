@@ -232,9 +232,7 @@ export class UpstreamClient {
     for (const [index, partition] of partitions.entries()) {
       const leaderId = leaderOf(partition) ?? cached[index];
       if (!this.#isAlive(leaderId)) continue;
-      const leaderPartitions = byLeader.get(leaderId) ?? [];
-      leaderPartitions.push(partition);
-      byLeader.set(leaderId, leaderPartitions);
+      byLeader.getOrInsert(leaderId, []).push(partition);
     }
     return byLeader;
   }

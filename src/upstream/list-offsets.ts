@@ -76,7 +76,7 @@ export async function committedOffsets(
 export function groupByTopic(partitions: readonly TopicPartition[]): Map<string, Set<number>> {
   const byTopic = new Map<string, Set<number>>();
   for (const { topic, partition } of partitions) {
-    byTopic.set(topic, (byTopic.get(topic) ?? new Set<number>()).add(partition));
+    byTopic.getOrInsertComputed(topic, () => new Set()).add(partition);
   }
   return byTopic;
 }

@@ -195,8 +195,7 @@ export class ClassicObserver {
     }
     this.#freeBytes -= addedBytes;
     const seenAtMs = this.#clock.monotonicMs();
-    const members = this.#groups.get(groupId) ?? new Map<string, ObservedMember>();
-    this.#groups.set(groupId, members);
+    const members = this.#groups.getOrInsertComputed(groupId, () => new Map());
     members.set(memberId, {
       clientHost: connection.clientHost,
       generationId,

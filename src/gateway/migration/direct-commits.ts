@@ -93,7 +93,7 @@ export class DirectCommits {
   }
 
   #watch(groupId: string, member: ImportedMember, generationId: number): Watch {
-    const watches = this.#watches.get(groupId) ?? new Map<string, Watch>();
+    const watches = this.#watches.getOrInsertComputed(groupId, () => new Map());
     const previous = watches.get(member.memberId);
     if (previous?.generationId === generationId) return previous;
     const hasAdvanced = previous?.hasAdvanced ?? false;
@@ -105,7 +105,7 @@ export class DirectCommits {
       hasAdvanced,
       isPending: false,
     };
-    this.#watches.set(groupId, watches.set(member.memberId, watch));
+    watches.set(member.memberId, watch);
     return watch;
   }
 

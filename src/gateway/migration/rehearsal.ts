@@ -26,8 +26,8 @@ export function assignedInputs(
     for (const [index, { subtopologyId, partition }] of assignment.activeTasks.entries()) {
       const topic = topics[index];
       if (topic === undefined) break;
-      const counts = inputs.get(subtopologyId) ?? new Map<string, number>();
-      inputs.set(subtopologyId, counts.set(topic, Math.max(counts.get(topic) ?? 0, partition + 1)));
+      const counts = inputs.getOrInsertComputed(subtopologyId, () => new Map());
+      counts.set(topic, Math.max(counts.get(topic) ?? 0, partition + 1));
     }
   }
   return inputs;

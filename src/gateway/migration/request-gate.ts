@@ -19,8 +19,8 @@ export class RequestGate {
 
   /** Counts a request as in flight until `response` settles. */
   track(groupId: string, api: string, response: Promise<unknown>): void {
-    const requests = this.#inFlight.get(groupId) ?? new Map<Promise<unknown>, string>();
-    this.#inFlight.set(groupId, requests.set(response, api));
+    const requests = this.#inFlight.getOrInsertComputed(groupId, () => new Map());
+    requests.set(response, api);
     const finish = (): void => {
       requests.delete(response);
       if (requests.size === 0) this.#inFlight.delete(groupId);

@@ -36,8 +36,7 @@ export class MeasuredPauses {
   }
 
   add(pause: TaskPause): void {
-    const byStart = this.byTask.get(pause.task) ?? new Map<number, TaskPause>();
-    this.byTask.set(pause.task, byStart);
+    const byStart = this.byTask.getOrInsertComputed(pause.task, () => new Map());
     const earlier = pause.followsLoad ? this.#open.get(pause.task)?.pause : undefined;
     if (earlier !== undefined && earlier.startMs < pause.startMs) {
       const { isOpen, ...closed } = earlier;

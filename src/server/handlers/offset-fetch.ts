@@ -130,9 +130,8 @@ type OffsetsByPartition = Map<number, FetchedTopic['partitions'][number]>;
 function indexOffsets(topics: readonly FetchedTopic[]): Map<string, OffsetsByPartition> {
   const byName = new Map<string, OffsetsByPartition>();
   for (const { name, partitions } of topics) {
-    const offsets: OffsetsByPartition = byName.get(name) ?? new Map();
+    const offsets = byName.getOrInsertComputed(name, () => new Map());
     for (const offset of partitions) offsets.set(offset.partition, offset);
-    byName.set(name, offsets);
   }
   return byName;
 }

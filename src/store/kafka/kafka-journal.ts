@@ -172,9 +172,7 @@ export class KafkaJournal implements JournalPort, JournalReader {
         continue;
       }
       const shard = shardOf(record.groupId, client.shardCount);
-      const shardRecords = byShard.get(shard) ?? [];
-      shardRecords.push(record);
-      byShard.set(shard, shardRecords);
+      byShard.getOrInsert(shard, []).push(record);
     }
     await Promise.all(
       Array.from(byShard, ([shard, shardRecords]) => this.#send(shard, shardRecords)),

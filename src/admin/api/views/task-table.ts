@@ -17,8 +17,7 @@ export class TaskTable<Row> {
 
   /** Creates the row on first use. */
   row(subtopologyId: string, partition: number): Row {
-    const rows = this.#rows.get(subtopologyId) ?? [];
-    if (rows.length === 0) this.#rows.set(subtopologyId, rows);
+    const rows = this.#rows.getOrInsert(subtopologyId, []);
     rows[partition] ??= this.#createRow({
       task: taskKey(subtopologyId, partition),
       subtopologyId,

@@ -92,9 +92,8 @@ function* countActiveTasks({ members }: Group): Work<Map<string, Map<string, num
   const counts = new Map<string, Map<string, number>>();
   for (const { processId, assigned, pendingRevocation } of members.values()) {
     for (const { subtopologyId, partitions } of [...assigned.active, ...pendingRevocation.active]) {
-      const byProcess = counts.get(subtopologyId) ?? new Map<string, number>();
+      const byProcess = counts.getOrInsertComputed(subtopologyId, () => new Map());
       byProcess.set(processId, (byProcess.get(processId) ?? 0) + partitions.length);
-      counts.set(subtopologyId, byProcess);
     }
     yield;
   }

@@ -26,9 +26,7 @@ export class AclTable implements Authorizer {
     this.#policy = policy;
     for (const rule of rules) {
       const byName = this.#rulesByName[rule.patternType];
-      const sameName = byName.get(rule.name) ?? [];
-      sameName.push(rule);
-      byName.set(rule.name, sameName);
+      byName.getOrInsert(rule.name, []).push(rule);
       if (rule.patternType === 'PREFIXED') this.#prefixLengths.add(rule.name.length);
     }
   }
