@@ -1,7 +1,8 @@
 /**
- * Reads PKCS #12 stores (RFC 7292). Node.js cannot read one that has no key or uses Java 8's
- * ciphers, and node-forge's own reader supports neither a separate key password nor a non-ASCII
- * one. This module therefore walks the structure and uses both only for cryptography.
+ * Reads PKCS #12 stores (RFC 7292). Node.js's `parsePKCS12` refuses Java 8's ciphers, always needs
+ * the store's password, and takes no separate key password. The reader of node-forge supports
+ * neither a separate key password nor a non-ASCII one. This module therefore walks the structure
+ * and uses both libraries only for cryptography.
  */
 
 import { createHmac, createPrivateKey, X509Certificate } from 'node:crypto';
