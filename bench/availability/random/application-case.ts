@@ -129,7 +129,7 @@ export type HeadgateFault = {
 /** These brokers have versions 1 and 2 of the transaction protocol. */
 export const BROKER_VERSIONS = ['3.9.2', '4.4.0'] as const;
 export type BrokerVersion = (typeof BROKER_VERSIONS)[number];
-export const CLIENT_VERSIONS = ['4.2.2', '4.3.1', '4.4.0'] as const;
+export const CLIENT_VERSIONS = ['4.2.2', '4.3.2', '4.4.0'] as const;
 
 /** A missing setting has the default of Kafka Streams. */
 export type Timeouts = {

@@ -703,7 +703,7 @@ describe('the judge of applications', () => {
       expect(excusedDeaths({ changes: { checks: 'placement' } })).to.deep.equal([]);
       expect(excusedDeaths({ state: 'STABLE' })).to.deep.equal([OFFSETS]);
       expect(
-        excusedDeaths({ changes: { exactlyOnce: false, clientVersion: '4.3.1' } }),
+        excusedDeaths({ changes: { exactlyOnce: false, clientVersion: '4.3.2' } }),
       ).to.deep.equal([OFFSETS, UNSUBSCRIBED]);
     });
   });

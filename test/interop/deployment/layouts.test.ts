@@ -14,7 +14,7 @@ import { waitFor } from '../../support/wait-for.ts';
 import { type Addresses, Application, EXACTLY_ONCE } from '../lag/application.ts';
 import { type Scenario, startScenarios } from '../lag/scenarios.ts';
 
-const OLDER_RELEASES = ['4.3.1', '4.2.2'];
+const OLDER_RELEASES = ['4.3.2', '4.2.2'];
 /** A store of this size exceeds the acceptable recovery lag of 10,000 records. */
 const KEYS = 12_000;
 /** The number of keys for the releases that are not measured, and for each second round. */

@@ -114,7 +114,7 @@ describe('direct mode on Kafka 3.9, with Kafka Streams 4.4 and 4.2', () => {
 
 extended(() => {
   describe('direct mode on Kafka 4.4, with Kafka Streams 4.4 and 4.3', () => {
-    const cluster = useCluster('4.4.0', '4.4.0', '4.3.1');
+    const cluster = useCluster('4.4.0', '4.4.0', '4.3.2');
     const onOlderClient = ['frozen', 'poll-timeout', 'ticks-alos', 'late-no-lending', 'backlog'];
     const all = [...PUNCTUATORS, ...LONG_SCENARIOS, FIFTY_LEAVES, SPRING_BOOT];
 

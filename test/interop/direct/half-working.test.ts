@@ -19,7 +19,7 @@ function defineOn(scenarios: readonly Scenario[], cluster: ReturnType<typeof use
 }
 
 extendedSuite('a Headgate that half works, on Kafka 3.9 with Kafka Streams 4.4 and 4.3', () => {
-  const cluster = useCluster('3.9.2', '4.4.0', '4.3.1');
+  const cluster = useCluster('3.9.2', '4.4.0', '4.3.2');
   defineOn(
     ALL.filter(({ id }) => ON_OLDER_BROKER.includes(id)),
     cluster,

@@ -22,7 +22,7 @@ describe('the Java library', () => {
   });
 
   // Maven compiles against the oldest release, but Kafka moves its internal classes between releases.
-  for (const version of ['4.3.1', '4.4.0']) {
+  for (const version of ['4.3.2', '4.4.0']) {
     it(`compiles against Kafka ${version}, and finds there what it needs`, () =>
       inTemporaryFolder(async (folder) => {
         const options = { cwd: folder, timeoutMs: TIMEOUT_MS, env: { KAFKA_VERSION: version } };
@@ -40,7 +40,7 @@ describe('the Java library', () => {
         const configure = () =>
           run('java', [...SHORT_LIVED_JVM, ...classPath, 'Configure'], options);
         expect(await configure()).to.include({ code: 0, output: '' });
-        if (version === '4.3.1') return;
+        if (version === '4.3.2') return;
 
         // The unit tests cannot rename this field, because their release lacks its class.
         const jar = join(lib, `kafka-clients-${version}.jar`);

@@ -16,7 +16,7 @@ extendedSuite('direct mode with the last release of Headgate', () => {
     // Build the release first. Each scenario would build it too, beside running applications.
     await releasedBuild();
   });
-  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', hasReleasedLibrary: true });
+  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.2', hasReleasedLibrary: true });
 
   describe('one instance', () => {
     const withLibrary = [RELEASED_LIBRARY, SILENT_LIBRARY];

@@ -19,7 +19,7 @@ import {
 } from './unequal-scenarios.ts';
 import { useCluster } from './use-cluster.ts';
 
-const VERSIONS = ['4.4.0', '4.3.1', '4.2.2'];
+const VERSIONS = ['4.4.0', '4.3.2', '4.2.2'];
 const RANDOM_TOPOLOGIES = times(8);
 
 /** Follows the remedy in docs/migration.md. The counts continue only if the topics keep their names. */

@@ -16,7 +16,7 @@ extendedSuite('an unusable Headgate, on Kafka 4.4 with Kafka Streams 4.4 and 4.3
   before(function () {
     skipWithoutRelease(this);
   });
-  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.1', hasReleasedLibrary: true });
+  const cluster = useCluster('4.4.0', '4.4.0', { version: '4.3.2', hasReleasedLibrary: true });
   const released = ownerCutOff('cut-owner-released', 'the released library');
   defineScenarios(
     [OTHER_SHARD_COUNT, FAILOVER, HIDDEN_TOPIC_ID, ALL_CUT_OFF, released],

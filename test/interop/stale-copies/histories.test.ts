@@ -62,7 +62,7 @@ describe('the local copies of real applications', () => {
     ...underBoth([cases.CUSTOM_STORE, cases.EXPIRING_TABLE, cases.EXPIRING_GLOBAL_TABLE]),
   ];
   // From 4.3 on, Kafka Streams keeps a store's offset inside RocksDB.
-  const olderReleases = ['4.2.2', '4.3.1'].flatMap((version) => [
+  const olderReleases = ['4.2.2', '4.3.2'].flatMap((version) => [
     ...tests([cases.UNLOGGED_STORE, cases.RECREATED_GLOBAL_TABLE], { version }),
     ...tests([cases.KILLED, cases.OLD_GLOBAL_TABLE, cases.OLD_STANDBY], { version }),
     ...underBoth([cases.OLD_EVERY_KIND, cases.SHORTER_CHANGELOG, ...cases.HARMLESS], { version }),

@@ -91,7 +91,7 @@ extendedSuite("a real application with every kind of Kafka's stores", () => {
 
   concurrently([
     movesFreely('4.2.2', KINDS_OF_4_2, TOO_OLD),
-    movesFreely('4.3.1', KINDS, TOO_OLD),
+    movesFreely('4.3.2', KINDS, TOO_OLD),
     movesFreely('4.4.0', KINDS, SAFE),
   ]);
 });

@@ -139,7 +139,7 @@ describe('real applications with a persistent store that has no changelog', () =
 
   extendedSuite('with earlier releases of Kafka Streams', () =>
     concurrently(
-      ['4.2.2', '4.3.1'].flatMap((version) => [
+      ['4.2.2', '4.3.2'].flatMap((version) => [
         keeps(`close-${version}`, `on ${version}`, {}, version),
         keeps(
           `leave-${version}`,
@@ -211,7 +211,7 @@ describe('real applications with a persistent store that has no changelog', () =
       await app.update('a', { poison: 'none' });
     };
     concurrently(
-      ['4.2.2', '4.3.1', '4.4.0'].flatMap((version) => [
+      ['4.2.2', '4.3.2', '4.4.0'].flatMap((version) => [
         leaves(`removed-${version}`, 'after removeStreamThread()', remove, 1, version),
         leaves(`replaced-${version}`, 'when it is replaced', fail, 2, version),
       ]),
