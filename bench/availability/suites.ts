@@ -235,7 +235,6 @@ const RELEASE_ROWS: readonly (readonly [title: string, groups: number])[] = [
   ['surge:headgate+drain=true', 1],
   ['rolling-restart:headgate+drain=true', 2],
   ['rolling-restart:headgate', 2],
-  // Only in release 0.9.2 does this timeout remove an at-least-once instance without being set.
   ['kill-during-scale-out:headgate+streams.disconnect.timeout.ms=10000', 1],
   ['kill:headgate+streams.disconnect.timeout.ms=10000', 1],
   ['scale-out:headgate', 1],

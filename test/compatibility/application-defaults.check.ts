@@ -13,7 +13,7 @@ describe("an application's standbys and the last release", () => {
     return releasedMainFile();
   });
 
-  it('are skipped by the release, and return after the upgrade without a restart of the application', () =>
+  it('are kept through a rollback and the next upgrade, without a restart of the application', () =>
     inTemporaryFolder(async (folder) => {
       const deployment = await FakeDeployment.open({
         store: 'level',
@@ -26,23 +26,23 @@ describe("an application's standbys and the last release", () => {
       try {
         const first = await deployment.start();
         using app = new ReportingApplication(first.address);
-        const failOver = async (address: HostPort, standbys: number, source: string) => {
+        const failOver = async (address: HostPort) => {
           await app.reconnect(address);
-          await app.settles(standbys);
-          expect((await app.placement())[0]).to.equal(`${standbys} ${source}`);
+          await app.settles(1);
+          expect((await app.placement())[0]).to.equal('1 application');
         };
         for (const name of ['a', 'b']) await app.start(name, propertyReport(1));
         await app.settles(1);
         await first.stop();
 
         released = new HeadgateProcess(args, [], await releasedMainFile());
-        await failOver(await released.ready(), 0, 'default');
+        await failOver(await released.ready());
         await app.start('c', propertyReport(1));
         await app.stop('a');
-        await app.settles(0);
+        await app.settles(1);
         await released.kill('SIGTERM');
 
-        await failOver((await deployment.start()).address, 1, 'application');
+        await failOver((await deployment.start()).address);
       } finally {
         await released?.kill('SIGTERM');
         await deployment.close();

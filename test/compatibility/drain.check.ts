@@ -112,11 +112,7 @@ describe('a drain in a LevelDB store', function () {
     const journal = async () => {
       const response = await fetch(`http://${admin}/groups/g/journal`);
       const { entries } = (await response.json()) as JournalResponse;
-      // The last release does not read the waits.
-      return entries.map(({ events, ...entry }) => ({
-        ...entry,
-        events: events?.filter(({ type }) => type !== 'waitsChanged'),
-      }));
+      return entries;
     };
     let running = await serve('upgraded', released);
     const connection = await ClientConnection.open(running.address, { clientId: 'test' });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Group } from '../../machines/model/group.ts';
-import { NO_KNOWN_TOPICS } from '../../machines/model/known-topics.ts';
+import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
 import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import { extended } from '../support/extended.ts';
 import { FakeIo } from '../support/fake-io.ts';
@@ -85,7 +85,7 @@ function describeStore(store: string): void {
     const run = async (address: HostPort) =>
       void expect(await runCountingGroup(address)).to.equal('ran');
 
-    it('are skipped by the release, which drops them only when it changes the group', async () => {
+    it('are kept by the release, also when it changes the group', async () => {
       deployment.cluster.setTopic('more', 2);
       const { stopped } = await upgrade(['in', 'more'], ['in']);
       expect(stopped?.previousTopology?.subtopologies[0]?.sourceTopics).to.include('more');
@@ -98,14 +98,27 @@ function describeStore(store: string): void {
       });
       expect((await upgrade()).loaded).to.deep.equal(stopped);
       await withRelease(run);
-      expect((await upgrade()).loaded?.knownTopics).to.deep.equal(NO_KNOWN_TOPICS);
+      const { loaded } = await upgrade();
+      expect(loaded?.groupEpoch).to.be.above(stopped?.groupEpoch ?? Infinity);
+      expect(loaded?.knownTopics.topics).to.deep.equal(stopped?.knownTopics.topics);
+      expect(loaded?.previousTopology).to.deep.equal(stopped?.previousTopology);
     });
 
-    it('are the present ones for a group that the release has created', async () => {
-      await withRelease(run);
-      deployment.cluster.topics.delete(CHANGELOG);
-      await upgrade(['in']);
+    it('keep a loss that the release has noticed in a group of its own', async () => {
+      await withRelease(async (address) => {
+        await run(address);
+        deployment.cluster.topics.delete(CHANGELOG);
+        expect(await runCountingGroup(address)).to.contain(LOST);
+      });
       await expectToNoticeALoss();
+    });
+
+    it('show a loss to the release', async () => {
+      await upgrade(['in']);
+      deployment.cluster.topics.delete(CHANGELOG);
+      await withRelease(async (address) => {
+        expect(await runCountingGroup(address)).to.contain(LOST);
+      });
     });
 
     it('stop nothing after a reset and a start under the release', async () => {
@@ -122,7 +135,10 @@ function describeStore(store: string): void {
       const { stopped } = await upgrade(['in']);
       await withRelease(reset);
       const { loaded } = await upgrade(['in']);
-      expect(loaded?.knownTopics).to.deep.equal(stopped?.knownTopics);
+      const topics = stopped?.knownTopics.topics.map((topic) =>
+        topic.name === CHANGELOG ? { ...topic, topicId: UNKNOWN_TOPIC_ID } : topic,
+      );
+      expect(loaded?.knownTopics).to.deep.equal({ ...stopped?.knownTopics, topics, isReset: true });
       await expectToNoticeALoss();
     });
   });

@@ -10,11 +10,8 @@ import {
   SLOW_FEED,
   withoutLibrary,
 } from '../support/direct/direct-application.ts';
-import { MeteredGateway } from '../support/direct/metered-gateway.ts';
 import { extendedSuite } from '../support/extended.ts';
-import { mainFile } from '../support/headgate-process.ts';
 import { requireKafka, requireTools } from '../support/prerequisites.ts';
-import { releasedMainFile, skipWithoutRelease } from '../support/released-build.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { followRecovery } from './another-cluster-steps.ts';
 import type { Site } from './lost-state/site.ts';
@@ -104,24 +101,6 @@ extendedSuite('MirrorMaker 2 between two clusters', function () {
     await app.stop();
   }
 
-  async function upgrade(coordinator: MeteredGateway): Promise<void> {
-    const site = { ...primary, coordinator };
-    const runs = MODES.map(async (mode) => {
-      const config = settingsOf(mode, site);
-      const app = application(`upgraded-${mode}`, site, { ...SLOW_FEED, config });
-      await app.feed(PARTITIONS);
-      await app.start('a');
-      await clusters.reaches(primary, app.id, { [`${app.input}-0`]: 1 });
-      expect(await consumerGroups()).not.to.have.any.keys(app.id);
-      return app;
-    });
-    const apps = await Promise.all(runs);
-    await coordinator.kill();
-    await coordinator.start([], mainFile);
-    await Promise.all(apps.map(isFollowed));
-    await Promise.all(apps.map((app) => app.stop()));
-  }
-
   async function follow(id: string, text: string, meanwhile?: () => Promise<void>): Promise<void> {
     const names = {
       'primary:9092': primary.coordinator.bootstrap,
@@ -162,30 +141,20 @@ extendedSuite('MirrorMaker 2 between two clusters', function () {
   }
 
   before(async function () {
-    skipWithoutRelease(this);
     requireKafka(this);
     requireTools(this, 'jq');
     clusters = await MirroredClusters.start(cleanUps);
     ({ primary, spare } = clusters);
     folder = primary.cluster.folder;
-    for (const mode of MODES)
-      for (const kind of ['migrated', 'upgraded'])
-        await clusters.createTopics(`${kind}-${mode}`, PARTITIONS);
+    for (const mode of MODES) await clusters.createTopics(`migrated-${mode}`, PARTITIONS);
     for (const { id } of FAILOVERS) await clusters.createShiftedTopics(id);
     await clusters.startMirrorMaker();
 
-    const flags = ['--upstream', primary.cluster.brokers];
-    const released = await MeteredGateway.open(folder, flags, await releasedMainFile());
-    cleanUps.defer(() => released.close());
-    begin('upgrade', upgrade(released));
     for (const mode of MODES) begin(mode, migrate(mode));
     for (const failover of FAILOVERS) begin(failover.id, prepareFailover(failover));
   });
 
   after(() => cleanUps.disposeAsync());
-
-  it('follows a running group in each mode from the upgrade of the last release on', () =>
-    outcomeOf('upgrade'));
 
   for (const mode of MODES)
     it(`follows a group through a rolling migration, and a full stop into ${mode} mode`, () =>

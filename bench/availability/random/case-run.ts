@@ -61,8 +61,6 @@ export type Environment = {
   /** The admin address of a Headgate instance that does not fail. */
   readonly admin: string;
   readonly mainFile: string;
-  /** Whether Headgate is the last release. */
-  readonly isReleased: boolean;
   /** The security settings of the applications. */
   readonly security: Readonly<Record<string, string>>;
   /** Without it, a case chooses its JVMs itself. */
@@ -141,10 +139,9 @@ export class CaseRun {
     const stores = namedStores(this.spec).flat();
     // The judge lets these counts restart, so they are caches, which must not prevent a drain.
     const caches = stores.filter(({ kind }) => kind === 'unlogged').map(({ name }) => name);
-    const listsCaches = caches.length > 0 && !this.#environment.isReleased;
     const config = {
       'streams.num.standby.replicas': standbys,
-      ...(listsCaches && { 'streams.movable.stores': caches.join(',') }),
+      ...(caches.length > 0 && { 'streams.movable.stores': caches.join(',') }),
       ...(this.spec.hasShortHeartbeats && SHORT_HEARTBEATS),
       ...(this.spec.hasTakeoverTimeout && TAKEOVER_TIMEOUT),
       ...(this.spec.isStandbyOptional && OPTIONAL_STANDBY),

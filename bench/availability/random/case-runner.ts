@@ -119,7 +119,6 @@ export class CaseRunner {
       bootstrap: this.#instances.bootstrap,
       admin: this.#instances.adminAddress(ADMIN_HOST),
       mainFile: this.#isReleased ? await releasedMainFile() : mainFile,
-      isReleased: this.#isReleased,
       security: this.#brokers.security,
     };
     for (const version of new Set(batch.map(({ clientVersion }) => clientVersion)))

@@ -12,10 +12,10 @@ import { extended } from '../../support/extended.ts';
 import { CHART, type ClientResult, chartFlags, runClient } from '../../support/kubernetes/helm.ts';
 import { findObject, parseManifest } from '../../support/kubernetes/manifest.ts';
 import { podSettings } from '../../support/kubernetes/pod.ts';
-import { SASL, SECRETS, VARIANTS } from '../../support/kubernetes/samples.ts';
+import { SECRETS, VARIANTS } from '../../support/kubernetes/samples.ts';
 import { freePorts, projectRoot } from '../../support/oracle.ts';
 import { requireTools } from '../../support/prerequisites.ts';
-import { LAST_RELEASE, releasedChart, skipWithoutRelease } from '../../support/released-build.ts';
+import { LAST_RELEASE, skipWithoutRelease } from '../../support/released-build.ts';
 import { createAuthority, writeIdentity } from '../../support/security/certificates.ts';
 import { waitFor } from '../../support/wait-for.ts';
 
@@ -251,42 +251,6 @@ extended(() => {
       await server.run('helm', 'streams', ['uninstall', 'headgate']);
       expect(await names('streams')).to.deep.equal([]);
     });
-
-    const UPGRADE_STEPS = {
-      mesh: {
-        values: { sasl: SASL, brokers: { tls: { enabled: true } } },
-        refusal: /to Headgate without TLS/,
-        step: 'settings.gateway\\.allow\\.plaintext\\.clients=true',
-        rendered: /HEADGATE_GATEWAY_ALLOW_PLAINTEXT_CLIENTS\n +value: "true"/,
-      },
-      balancer: {
-        values: {
-          service: { type: 'LoadBalancer' },
-          settings: { 'advertised.host': 'a.example.com' },
-        },
-        refusal: /clients do not authenticate/,
-        step: 'service.loadBalancerSourceRanges={10.0.0.0/8,192.0.2.0/24}',
-        rendered: /loadBalancerSourceRanges:\n +- 10\.0\.0\.0\/8\n +- 192\.0\.2\.0\/24/,
-      },
-    };
-
-    for (const [name, { values, refusal, step, rendered }] of Object.entries(UPGRADE_STEPS)) {
-      it(`upgrades the last release with --reuse-values only after its step: ${name}`, async function () {
-        skipWithoutRelease(this);
-        await server.createNamespace(name);
-        const install = ['install', 'headgate', await releasedChart(), ...chartFlags];
-        await server.run('helm', name, install, stringify(values));
-        const objects = () =>
-          server.run('kubectl', name, ['get', 'deployments,services', '--output=yaml']);
-        const before = await objects();
-        const upgrade = ['upgrade', 'headgate', CHART, '--reuse-values'];
-        expect((await server.attempt('helm', name, upgrade)).errors).to.match(refusal);
-        expect(await objects()).to.equal(before);
-        await server.run('helm', name, [...upgrade, '--set', step]);
-        expect(await objects()).to.match(rendered);
-        expect(await podSettings(await deployment(name), SECRETS)).to.include({ store: 'kafka' });
-      });
-    }
 
     it('installs two releases in one namespace, one with the longest name', async () => {
       await server.createNamespace('shared');

@@ -1,7 +1,4 @@
-/**
- * Three instances are upgraded from release 0.9.2, whose groups are not consumer groups on the
- * brokers. Stray consumers then join in a loop. The cluster and Headgate have default settings.
- */
+/** Stray consumers join a group in a loop. The cluster and Headgate have default settings. */
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,7 +15,6 @@ import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { StrayConsumers } from '../../support/kafka/stray-consumers.ts';
 import { startKafka } from '../../support/oracle.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
-import { skipWithoutRelease } from '../../support/released-build.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import { EOS } from './scenarios.ts';
 
@@ -49,7 +45,6 @@ extendedSuite('a group in direct mode as a consumer group, with three instances'
   }
 
   before(async function () {
-    skipWithoutRelease(this);
     requireKafka(this);
     const broker = await startKafka(KAFKA_VERSION);
     cleanUps.push(() => broker.stop());
@@ -63,7 +58,7 @@ extendedSuite('a group in direct mode as a consumer group, with three instances'
     const flags = ['--upstream', broker.address];
     instances = await InstanceSet.create({ flags, hasBalancer: true });
     cleanUps.push(() => instances.destroy());
-    await instances.startReleased(...INSTANCE_HOSTS);
+    await instances.start(...INSTANCE_HOSTS);
     await instances.settled();
     const cluster = { brokers: broker.address, folder, client };
     observed = () => {
@@ -74,6 +69,7 @@ extendedSuite('a group in direct mode as a consumer group, with three instances'
     app = observed();
     await app.run('a');
     await app.borrows('a');
+    await waitFor('the placeholder', ownsItsInput, WAIT);
   });
 
   afterEach(function () {
@@ -83,23 +79,6 @@ extendedSuite('a group in direct mode as a consumer group, with three instances'
 
   after(async () => {
     for (const cleanUp of cleanUps.reverse()) await cleanUp();
-  });
-
-  it('is converted with a pause of less than 5 s, although no task moves', async () => {
-    expect((await describeUpstream()).protocolType).to.equal('streams-gateway');
-    const expectTasksKept = app.watchTasks('a');
-    const sinceMs = Date.now();
-    for (const host of INSTANCE_HOSTS) {
-      await instances.stop(host, 'SIGTERM');
-      await instances.start(host);
-      await instances.settled();
-    }
-    await waitFor('the conversion', ownsItsInput, WAIT);
-    await app.progresses();
-    const pauseMs = Math.max(...(await app.gaps(sinceMs)).map(({ ms }) => ms));
-    console.log(`      The longest pause was ${pauseMs} ms`);
-    expect(pauseMs).to.be.below(5_000);
-    expectTasksKept();
   });
 
   it('admits no stray consumer while tasks move and its instance is killed', async () => {

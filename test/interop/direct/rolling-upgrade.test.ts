@@ -2,8 +2,6 @@
  * Two instances are upgraded from the last release and rolled back, one at a time. Each of them owns
  * one of two groups. A restart leaves the running members connected to the other instance, and a
  * member that joins afterwards is sent to the restarted one, so each instance relays to the other.
- *
- * The instances begin with settings that this release refuses, and take the changelog's steps first.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -21,7 +19,6 @@ import {
 import { libraryJar } from '../../support/direct/java-library.ts';
 import { extendedSuite } from '../../support/extended.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
-import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import {
   applicationAcls,
@@ -45,21 +42,10 @@ const WAIT = { timeoutMs: 90_000, pause: () => sleep(250) };
 const BORROWERS = 'headgate_borrowers';
 const COMMITS = 'headgate_request_duration_seconds_count{api="TxnOffsetCommit"}';
 const RELAYED = 'headgate_relay_requests_total{outcome="relayed"}';
-const [WEAK_SECRET, SECRET] = ['secret', 'a-random-secret-for-this-test'];
+const SECRET = 'a-random-secret-for-this-test';
 const READ_TOKEN = 'the-read-token-of-prometheus';
 
 const toFlags = (...settings: readonly string[]) => settings.flatMap((each) => ['--set', each]);
-const REFUSED = toFlags(
-  'admin.token=',
-  `ha.peer.secret=${WEAK_SECRET}`,
-  'metrics.legacy.names=false',
-);
-const ROTATING = [
-  ...REFUSED,
-  ...toFlags(`ha.peer.secret=${SECRET}`, `ha.peer.previous.secret=${WEAK_SECRET}`),
-];
-/** The cluster's flags for a gateway include `admin.token`. */
-const PREPARED = toFlags(`ha.peer.secret=${SECRET}`, `admin.read.token=${READ_TOKEN}`);
 
 /** One application in two JVMs. Member `a` has this checkout's library, and `b` the released one. */
 type Group = { readonly current: DirectApplication; readonly released: DirectApplication };
@@ -70,7 +56,6 @@ extendedSuite('a rolling upgrade and a rollback in direct mode, with SASL', () =
   let instances: InstanceSet;
   let balancer: Balancer;
   let port: number;
-  let flags: readonly string[];
   let groups: readonly Group[] = [];
 
   const inEach = <T>(step: (group: Group) => Promise<T>) => Promise.all(groups.map(step));
@@ -79,40 +64,15 @@ extendedSuite('a rolling upgrade and a rollback in direct mode, with SASL', () =
     balancer.target = { bootstrap: `${host}:${port}` };
   }
 
-  function scrape(host: string, token?: string): Promise<Response> {
-    const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
-    return fetch(`http://${host}:${instances.metricsPort}/metrics`, { headers });
-  }
-
   /** Returns the value of a series on each instance, as a Prometheus that has the read token sees it. */
   function sample(series: string): Promise<readonly number[]> {
     const read = async (host: string) => {
-      const response = await scrape(host, READ_TOKEN);
+      const headers = { authorization: `Bearer ${READ_TOKEN}` };
+      const response = await fetch(`http://${host}:${instances.metricsPort}/metrics`, { headers });
       expect(response.status, `the scrape of ${host}`).to.equal(200);
       return parseSamples(await response.text())[series] ?? 0;
     };
     return Promise.all(HOSTS.map(read));
-  }
-
-  /** Returns the settings that this release's `config --check` refuses. */
-  async function refusedSettings(added: readonly string[]): Promise<readonly string[]> {
-    const check = new HeadgateProcess([
-      'config',
-      '--check',
-      '--set',
-      'store=kafka',
-      ...flags,
-      ...added,
-    ]);
-    const status = await check.exited;
-    const names = check.err.flatMap((line) => /^ {2}([a-z.]+) /.exec(line)?.[1] ?? []);
-    expect(status, check.err.join('\n')).to.equal(names.length > 0 ? 2 : 0);
-    return names;
-  }
-
-  async function restartReleasedWith(added: readonly string[]): Promise<void> {
-    instances.reconfigure(added);
-    for (const host of HOSTS) await replace(host, 'startReleased');
   }
 
   /** Expects that every member has an identity, and that every task commits without Headgate. */
@@ -192,11 +152,12 @@ extendedSuite('a rolling upgrade and a rollback in direct mode, with SASL', () =
     const settings = toFlags(
       'advertised.host=127.0.0.1',
       `offsets.topic.num.partitions=${HOSTS.length}`,
+      `ha.peer.secret=${SECRET}`,
+      `admin.read.token=${READ_TOKEN}`,
     );
-    flags = [...secure.gatewayFlags, ...balancer.flags, ...settings];
+    const flags = [...secure.gatewayFlags, ...balancer.flags, ...settings];
     instances = await InstanceSet.create({ flags, hasBalancer: false });
     cleanUps.push(() => instances.destroy());
-    instances.reconfigure(REFUSED);
     for (const host of HOSTS) await instances.startReleased(host);
     await instances.settled();
     port = instances.bootstrapAddresses[0]?.port ?? expect.fail('No instance');
@@ -227,27 +188,8 @@ extendedSuite('a rolling upgrade and a rollback in direct mode, with SASL', () =
     for (const cleanUp of cleanUps.reverse()) await cleanUp();
   });
 
-  it('begin with settings that the check of this release refuses', async () => {
-    expect(await refusedSettings(REFUSED)).to.have.members([
-      'admin.token',
-      'ha.peer.secret',
-      'metrics.legacy.names',
-    ]);
-    expect(await refusedSettings(ROTATING)).to.include('ha.peer.previous.secret');
-  });
-
-  it('keep commits direct while the released instances rotate the peer secret', () =>
-    restartReleasedWith(ROTATING));
-
-  it('keep commits direct while they drop the old secret and get the tokens', async () => {
-    expect(await refusedSettings(PREPARED)).to.deep.equal([]);
-    await restartReleasedWith(PREPARED);
-  });
-
   it('keep commits direct with a new instance and a released leader', async () => {
     await replace(SECOND, 'start');
-    const statuses = await Promise.all(HOSTS.map(async (host) => (await scrape(host)).status));
-    expect(statuses, 'the scrapes without a token').to.deep.equal([200, 401]);
     await joinAndLeave(SECOND, 'released');
   });
 
@@ -267,8 +209,7 @@ extendedSuite('a rolling upgrade and a rollback in direct mode, with SASL', () =
       expect([...current.events('uncaught'), ...released.events('uncaught')]).to.deep.equal([]);
   });
 
-  it('cause no warning in either release, apart from those about the mistakes', () => {
-    const mistakes = /ha.peer.secret is short|"port":"metrics"/;
-    expect(instances.warnings.filter((line) => !mistakes.test(line))).to.deep.equal([]);
+  it('cause no warning in either release', () => {
+    expect(instances.warnings).to.deep.equal([]);
   });
 });

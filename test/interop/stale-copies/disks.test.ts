@@ -94,11 +94,28 @@ async function makeReleasedCopy(app: RowsApplication): Promise<void> {
   await makeCopy(app, await app.site.sharedJvm(app.variant.version, await releasedLibraryJar()));
 }
 
+/** A library before 0.10.0 has left such copies, and so has an application on the gateway. */
+async function makeUnstampedCopy(app: RowsApplication): Promise<void> {
+  await makeReleasedCopy(app);
+  for (const folder of new Set(stampsOf(app).map(dirname))) rmSync(folder, { recursive: true });
+}
+
 const RELEASED_COPY: Case = {
   name: 'released',
-  title: "keeps a copy that the last release's library has written",
+  title: "discards a stale copy that the last release's library has stamped",
   async scenario(app) {
     await makeReleasedCopy(app);
+    await outdateCopy(app);
+    return returnToCopy(app);
+  },
+  expectation: isDiscarded,
+};
+
+const UNSTAMPED_COPY: Case = {
+  name: 'unstamped',
+  title: 'keeps a copy without a stamp',
+  async scenario(app) {
+    await makeUnstampedCopy(app);
     await outdateCopy(app);
     return returnToCopy(app);
   },
@@ -107,9 +124,9 @@ const RELEASED_COPY: Case = {
 
 const UPGRADED_COPY: Case = {
   name: 'upgraded',
-  title: 'discards such a copy if it becomes stale after the upgrade',
+  title: 'discards a copy without a stamp if it becomes stale after the next run',
   async scenario(app) {
-    await makeReleasedCopy(app);
+    await makeUnstampedCopy(app);
     await app.close(await app.start('a'));
     await outdateCopy(app);
     return returnToCopy(app);
@@ -176,7 +193,8 @@ extendedSuite('the disks of real applications', () => {
 
   concurrently([
     ...[...DAMAGED_STAMPS, UNWRITABLE_STAMP].map((each) => testOf(site, each)),
-    ...[RELEASED_COPY, UPGRADED_COPY, INTERRUPTED_DELETION].flatMap((each) => [
+    testOf(site, RELEASED_COPY),
+    ...[UNSTAMPED_COPY, UPGRADED_COPY, INTERRUPTED_DELETION].flatMap((each) => [
       testOf(site, each),
       testOf(site, each, EXACTLY_ONCE),
       ofGlobalTable(each),

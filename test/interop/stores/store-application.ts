@@ -18,7 +18,7 @@ import type { ConcurrentTest, Site } from '../lost-state/site.ts';
 export const KEYS: readonly string[] = Array.from({ length: 100 }, (_, index) => `k${index}`);
 
 /** Where a scenario runs. The release of Kafka Streams and the library must be those of the site's JVM. */
-export type Setting = Pick<ProcessOptions, 'version' | 'jar'> & {
+export type Setting = Pick<ProcessOptions, 'version'> & {
   readonly id: string;
   readonly site: Site;
   readonly coordinator: CoordinatorKind;

@@ -39,7 +39,6 @@ export class InstanceSet {
   readonly #responsive = new Set<string>();
   readonly #balancers: Haproxy[] = [];
   #storeName: string | undefined;
-  #addedFlags: readonly string[] = [];
 
   private constructor(options: InstanceSetOptions, port: number) {
     this.#options = options;
@@ -132,11 +131,6 @@ export class InstanceSet {
   /** Makes the instances that start from now on share a new, empty store. */
   abandonStore(): void {
     this.#storeName = `store${this.#started.length}`;
-  }
-
-  /** Gives the instances that start from now on these flags, in place of those of an earlier call. */
-  reconfigure(flags: readonly string[]): void {
-    this.#addedFlags = flags;
   }
 
   /** Starts a coordinator that has the instance's addresses, but neither its cluster nor its store. */
@@ -247,12 +241,7 @@ export class InstanceSet {
     };
     const flags = Object.entries(settings).flatMap((entry) => ['--set', entry.join('=')]);
     const child = new HeadgateProcess(
-      [
-        'serve',
-        ...flags,
-        ...(isStandalone ? [] : [...this.#options.flags, ...this.#addedFlags]),
-        ...extraFlags,
-      ],
+      ['serve', ...flags, ...(isStandalone ? [] : this.#options.flags), ...extraFlags],
       [],
       main,
     );

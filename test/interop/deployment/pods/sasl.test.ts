@@ -30,6 +30,7 @@ const EXAMPLES = 'docs/examples/deployment';
 const UPGRADE = `helm upgrade headgate ${EXAMPLES}/chart --reuse-values`;
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required';
 const REPLICAS = 2;
+const UNAUTHORIZED = 'server returned HTTP status 401 Unauthorized';
 
 const BROKER_SETTINGS = [
   'listeners=PLAINTEXT://:9092,SECURE://:9093,CONTROLLER://127.0.0.1:9094',
@@ -39,7 +40,6 @@ const BROKER_SETTINGS = [
   `listener.name.secure.plain.sasl.jaas.config=${PLAIN} user_headgate="own" user_application="other";`,
 ];
 
-/** The last release serves the admin API and the metrics without a token under these values. */
 const RELEASED_VALUES = {
   image: { repository: 'registry.example.com/headgate', tag: LAST_RELEASE },
   replicas: REPLICAS,
@@ -50,7 +50,8 @@ const RELEASED_VALUES = {
   },
   tls: { secretName: 'headgate-tls' },
   sasl: { mechanism: 'PLAIN', username: 'headgate', passwordSecret: { name: 'kafka' } },
-  monitoring: { scrapeAnnotations: true, podMonitor: { enabled: true } },
+  admin: { readTokenSecret: { name: 'headgate-read' } },
+  monitoring: { podMonitor: { enabled: true } },
 };
 
 extendedSuite('the chart with SASL, upgraded from the last release', function () {
@@ -128,34 +129,19 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
 
   after(() => cluster?.stop());
 
-  it('installs the last release, which ignores the token of Prometheus', async () => {
+  it('installs the last release', async () => {
+    await follow('operations', 'kubectl patch secret');
     await cluster.shell(`
       helm install headgate '${await releasedChart()}' --values released.json
       kubectl apply -f payments.yaml`);
     await settle();
-    await expectScrapes('up', 'up');
+    await expectScrapes('up', UNAUTHORIZED);
     await progress.catchUp('payments', 0);
   });
 
-  it('refuses an upgrade after which Prometheus would have no token', async () => {
-    const outcome = await cluster.shell(UPGRADE).catch(String);
-    expect(outcome).to.match(
-      /podMonitor needs admin\.readTokenSecret.*\n.*scrapeAnnotations cannot/,
-    );
-  });
-
-  it('keeps the old pods until the peer Secret has an admin token, and then replaces them', async () => {
+  it('replaces its pods in an upgrade with the same values', async () => {
     const startMs = Date.now();
-    const oldPods = await cluster.pods('headgate');
-    await cluster.shell(`${UPGRADE} --set image.tag= --set monitoring.scrapeAnnotations=false \\
-      --set admin.readTokenSecret.name=headgate-read`);
-    const namesKey = async () =>
-      /couldn't find key admin-token in Secret default\/headgate\b/.test(
-        await cluster.shell('kubectl get pods --selector app=headgate --output yaml'),
-      );
-    await waitFor('the missing key', namesKey, progress.waiting('headgate'));
-    expect(await cluster.pods('headgate')).to.include.deep.members(oldPods);
-    await follow('operations', 'kubectl patch secret');
+    await cluster.shell(`${UPGRADE} --set image.tag=`);
     await settle();
     await progress.catchUp('payments', startMs);
     await awaitRollout(cluster, progress, 'payments');
@@ -163,7 +149,7 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
   });
 
   it("serves the metrics only with a token, which is the PodMonitor's", async () => {
-    await expectScrapes('up', 'server returned HTTP status 401 Unauthorized');
+    await expectScrapes('up', UNAUTHORIZED);
     const monitor = parseManifest(await cluster.shell('kubectl get podmonitor headgate -o yaml'));
     const credentials = { name: 'headgate-read', key: 'read-token' };
     expect(findObject(monitor, 'PodMonitor').spec.podMetricsEndpoints).to.deep.equal([
@@ -221,6 +207,6 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
       ${exec} curl --silent --show-error --cacert /run/admin/ca.crt --header "Authorization: Bearer $token" \\
         https://headgate-admin.default.svc:10093/groups/orders/scaling`);
     expect(JSON.parse(scaling)).to.have.property('lag');
-    await expectScrapes('up', 'server returned HTTP status 401 Unauthorized');
+    await expectScrapes('up', UNAUTHORIZED);
   });
 });
