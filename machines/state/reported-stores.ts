@@ -48,7 +48,7 @@ export function isReportTag(tag: KeyValue): boolean {
   return tag.key === GUARANTEE_TAG || tag.key.startsWith(STORE_TAG_PREFIX) || isPropertyTag(tag);
 }
 
-/** Whether the member reports its stores. One with the library of release 0.9.2 does not. */
+/** Whether the member reports its stores. A member that connects through the gateway does not. */
 export function reportsStores({ clientTags }: Reporter): boolean {
   return clientTags.some((tag) => tag.key === GUARANTEE_TAG && reportKey(tag) !== undefined);
 }

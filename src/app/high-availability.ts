@@ -55,7 +55,7 @@ export function createHighAvailability(dependencies: {
     start(addresses, peers) {
       followClaims(sharedLog, shards());
       const settingsDigest = digestSharedSettings(config);
-      return ownership.start({ ...addresses, settingsDigest, recallsLoans: true }, peers);
+      return ownership.start({ ...addresses, settingsDigest }, peers);
     },
   };
 }

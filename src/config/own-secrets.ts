@@ -8,17 +8,15 @@ import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { type SettingName, settingsByName } from './definitions.ts';
 
-const GENERATE = 'Generate a secret with "openssl rand -hex 32".';
-/** Instances with different secrets reject each other, so a new one cannot arrive with an upgrade. */
-const ROTATE = `${GENERATE} If instances of 0.9.2 use this value, rotate it on 0.9.2 first (docs/operations.md#rotating-the-peer-secret).`;
+const REMEDY = 'Generate a secret with "openssl rand -hex 32".';
 
-const REMEDIES: Partial<Record<SettingName, string>> = {
-  'admin.token': GENERATE,
-  'admin.previous.token': GENERATE,
-  'admin.read.token': GENERATE,
-  'ha.peer.secret': ROTATE,
-  'ha.peer.previous.secret': ROTATE,
-};
+const OWN_SECRETS: ReadonlySet<SettingName> = new Set([
+  'admin.token',
+  'admin.previous.token',
+  'admin.read.token',
+  'ha.peer.secret',
+  'ha.peer.previous.secret',
+]);
 
 /** Hexadecimal or padded Base64 text, which may begin with a slash. */
 const GENERATED = /^([\da-f]{32,}|[a-z\d+/]+==?)$/i;
@@ -49,12 +47,11 @@ export function ownSecretProblem(
   text: string,
   file: string | undefined,
 ): string | undefined {
-  const remedy = REMEDIES[name];
-  if (remedy === undefined || text === '') return undefined;
+  if (!OWN_SECRETS.has(name) || text === '') return undefined;
   const mistake = GENERATED.test(text) ? undefined : findMistake(text, file);
-  if (mistake !== undefined) return `${mistake} ${remedy}`;
+  if (mistake !== undefined) return `${mistake} ${REMEDY}`;
   const { parse, allowed } = settingsByName[name];
-  return parse(text) === undefined ? `expected ${allowed}. ${remedy}` : undefined;
+  return parse(text) === undefined ? `expected ${allowed}. ${REMEDY}` : undefined;
 }
 
 function findMistake(text: string, file: string | undefined): string | undefined {

@@ -75,8 +75,6 @@ function isKeyPrintable({ key, text, source, property }: Entry): boolean {
 
 function formatSuggestion(entry: Entry): string {
   const { name } = entry;
-  // This setting of 0.9.2 has no successor. The nearest name, fence.removes.member, is unrelated.
-  if (name === 'restart.removes.member') return '';
   const nearest = nearestName(name, settingNames) ?? nearestName(name, ignoredSettings);
   if (nearest !== undefined) return `. Did you mean ${spellLike(entry, nearest)}?`;
   const prefix = nearestName(/^.+?\..+?\./.exec(name)?.[0] ?? '', commonPrefixes);

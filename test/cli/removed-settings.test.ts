@@ -10,7 +10,6 @@ const REMOVED_SETTINGS = [
   'placement.keep.standbys',
   'placement.prefer.best.copy',
   'placement.track.lag',
-  'restart.removes.member',
 ];
 
 /** Requires that `serve` and `config --check` both fail with this error alone. */

@@ -114,7 +114,7 @@ describe("Headgate's own secrets", () => {
         '/etc/headgate/peer-secret',
       ]) {
         expect(await check(name, value)).to.equal(2);
-        expect(io.errors).to.contain(name).and.contain('rotate it on 0.9.2 first');
+        expect(io.errors).to.contain(name).and.contain('openssl rand -hex 32');
       }
       expect(await check(name, '0123456789abcdef')).to.equal(0);
     }

@@ -81,7 +81,7 @@ describe('the drain of a static member that does not report its stores', () => {
     expect(await drain('C')).to.equal('accepted');
   });
 
-  it('is refused in a heartbeat, as the library of 0.9.2 requests it', async () => {
+  it('is refused in a heartbeat too', async () => {
     await start(['counts']);
     const { clock, routerOptions } = fixture.harness;
     const coordinator = () => fixture.router;

@@ -53,7 +53,7 @@ type MemberEntry = readonly [
   lines: readonly PackedLine[],
   events: readonly PackedEvent[],
   processNames: JournalEntry['processNames'] | null,
-  /** The entry's last event. Release 0.9.2 does not read this far. */
+  /** The entry's last event. */
   waits?: readonly PackedWait[],
   isSampled?: true,
 ];
