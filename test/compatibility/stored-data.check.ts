@@ -1,12 +1,29 @@
+import { cp } from 'node:fs/promises';
 import { expect } from 'chai';
+import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
+import { startInProcess } from '../support/server/in-process-server.ts';
+import { waitFor } from '../support/wait-for.ts';
+import { SERVER_WAIT } from './build.ts';
 import { InProcessBuild } from './in-process-build.ts';
 import { withDeployment } from './scenario.ts';
 import { collect, expectPreserved, fixture, readFixture } from './snapshot.ts';
-import { FILE_PROBES, probeBackup, STORED_RELEASES, storeProbes } from './stored-data.ts';
+import {
+  FILE_PROBES,
+  KAFKA_STORE,
+  loadTopics,
+  probeBackup,
+  STORED_RELEASES,
+  storeProbes,
+  withGateway,
+} from './stored-data.ts';
+import { LOST_CHANGELOG, STOPPED } from './stored-loss.ts';
+import { REPORTING } from './stored-reports.ts';
 
 const CURRENT = new InProcessBuild();
 /** The recorded group token was derived from this one. */
 const ADMIN_TOKEN = 'an-admin-token-for-this-test';
+/** When the recorded acceptance of a loss expires, by the store that has it. */
+const ACCEPTED_UNTIL_MS = { level: 1_800_123_247_769, kafka: 1_800_123_293_138 };
 
 /** Commits offset 7 for every partition, resets the group from a file, and returns its offsets. */
 function resetFrom(file: string): Promise<string[]> {
@@ -49,6 +66,47 @@ describe('the data that a release wrote', function () {
       const expected = readFixture(`${release}/standalone-level`);
       expectPreserved(expected, await probeBackup(CURRENT, release));
     });
+  }
+
+  // No route shows these fields, so the test reads the loaded groups.
+  for (const [store, acceptedUntilMs] of Object.entries(ACCEPTED_UNTIL_MS)) {
+    it(`has the tagged fields of the groups of 0f3159fb, with store=${store}`, () =>
+      withGateway(async (settings, dataDir, kafka) => {
+        if (store === 'kafka') await loadTopics(kafka, '0f3159fb');
+        else await cp(fixture('0f3159fb', 'gateway'), dataDir, { recursive: true });
+        const entries = Object.entries({ ...settings, ...(store === 'kafka' && KAFKA_STORE) });
+        const flags = Object.fromEntries(entries.map(([name, value]) => [name, String(value)]));
+        const { coordinator, stop } = await startInProcess(flags, { processMetrics: false });
+        const load = (groupId: string) =>
+          waitFor(`the group ${groupId}`, () => coordinator.view(groupId)?.group, SERVER_WAIT);
+        try {
+          expect((await load(REPORTING)).applicationDefaults).to.deep.equal({
+            numStandbyReplicas: 1,
+            rackAwareAssignmentTags: 'zone',
+          });
+          const { knownTopics, previousTopology, topology } = await load(STOPPED);
+          const input = { name: 'input', topicId: kafka.topics.get('input')?.topicId };
+          expect(knownTopics).to.deep.equal({
+            topics: [
+              { ...input, isLost: false, acceptedUntilMs },
+              {
+                name: LOST_CHANGELOG,
+                topicId: UNKNOWN_TOPIC_ID,
+                isLost: false,
+                acceptedUntilMs: 0,
+              },
+            ],
+            offsetsAtStop: [{ ...input, digest: -1_715_479_428_917_676_250n }],
+            isReset: false,
+          });
+          expect(previousTopology).to.deep.equal({
+            epoch: 0,
+            subtopologies: [{ ...topology?.subtopologies[0], sourceTopics: ['in', 'input'] }],
+          });
+        } finally {
+          await stop();
+        }
+      }));
   }
 
   it('sets the offsets in an offsets file of ee3d0091, and no others', async () => {

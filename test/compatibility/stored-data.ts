@@ -14,8 +14,10 @@ import { type Mode, withDeployment } from './scenario.ts';
 import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
 import { collect, fixture, type Probe, readFixture, shapeOf } from './snapshot.ts';
 import { readUnfinishedDrain } from './stored-drain.ts';
+import { readLoss } from './stored-loss.ts';
 import { readPauses } from './stored-pauses.ts';
-import { readRestorations } from './stored-restorations.ts';
+import { readReports, readSampledWaits } from './stored-reports.ts';
+import { readCoordinatorStops, readRestorations } from './stored-restorations.ts';
 import { readTakeover, WITH_STANDBY, WITHOUT_STANDBY } from './stored-takeover.ts';
 
 /**
@@ -32,6 +34,7 @@ export const STORED_RELEASES = [
   '23163e9f',
   '281fcec5',
   'e852b251',
+  '0f3159fb',
 ] as const;
 export type StoredRelease = (typeof STORED_RELEASES)[number];
 
@@ -196,6 +199,12 @@ async function readAllData(server: Server, mode: Mode, release: StoredRelease) {
     ...(isSince('e852b251') && {
       restorations: await readRestorations(server),
     }),
+    ...(isSince('0f3159fb') && {
+      reports: await readReports(server),
+      coordinatorStops: await readCoordinatorStops(server),
+      sampledWaits: await readSampledWaits(server),
+      ...(mode === 'gateway' && { loss: await readLoss(server) }),
+    }),
   };
   if (mode === 'standalone') return data;
   // `pending` is not stored, and depends on when the group's topics are first fetched.
@@ -218,7 +227,7 @@ function readTaskHistories(server: Server, groupIds: readonly string[]) {
   );
 }
 
-async function loadTopics(kafka: FakeKafka, release: StoredRelease): Promise<void> {
+export async function loadTopics(kafka: FakeKafka, release: StoredRelease): Promise<void> {
   const topics: RecordedTopics = readFixture(`${release}/kafka/topics`);
   for (const [name, { partitionCount, configs }] of Object.entries(topics)) {
     kafka.createTopic(name, partitionCount, configs);

@@ -54,6 +54,16 @@ export async function readRestorations(server: Server) {
   };
 }
 
+/** The member ran all its tasks when the server stopped for the second time. */
+export async function readCoordinatorStops({ get }: Server) {
+  const { entries } = await get<JournalResponse>(`/groups/${GROUP}/journal`);
+  const stops = entries.filter(({ events }) =>
+    events?.some(({ type }) => type === 'coordinatorStopped'),
+  );
+  expect(stops).not.to.deep.equal([]);
+  return stops;
+}
+
 /** Returns the offsets of a member that is restoring the tasks of these partitions. */
 function report(partitions: readonly number[]) {
   const tasksAt = (offset: bigint) =>

@@ -43,7 +43,7 @@ const EPOCH_AND_HASH = '0000 00000002 0000000000000003';
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw';
 const TOPIC_ID_BYTES = '000102030405060708090a0b0c0d0e0f';
 
-/** No recorded store has these tagged fields. Never change the bytes, because stores hold them. */
+/** The recorded stores have only some values of these tagged fields. Never change the bytes, because stores hold them. */
 const CASES = {
   "a topology without others, which is Kafka's record": {
     record: TOPOLOGY,
