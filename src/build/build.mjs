@@ -1,15 +1,28 @@
-// Compiles the package, and bundles its console, into an empty dist/.
+// Compiles the package, and bundles its console, into dist/. The build takes place in another
+// folder, because a server that runs from dist/ loads some of its files only when it needs them.
 
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { bundleConsole } from '../admin/bundle-console.ts';
 
-const files = await bundleConsole();
-rmSync('dist', { recursive: true, force: true });
-mkdirSync('dist/console', { recursive: true });
-for (const [name, contents] of files) writeFileSync(`dist/console/${name}`, contents);
+/** The source maps are relative, so this folder must be beside dist/. */
+const NEXT = 'dist.next';
+const FORMER = 'dist.former';
 
-const { status } = spawnSync('tsc -p src/build', { shell: true, stdio: 'inherit' });
+for (const folder of [NEXT, FORMER]) rmSync(folder, { recursive: true, force: true });
+mkdirSync(`${NEXT}/console`, { recursive: true });
+for (const [name, contents] of await bundleConsole()) {
+  writeFileSync(`${NEXT}/console/${name}`, contents);
+}
+
+const { status } = spawnSync(`tsc -p src/build --outDir ${NEXT}`, {
+  shell: true,
+  stdio: 'inherit',
+});
 if (status !== 0) process.exit(status ?? 1);
 // The image links its `headgate` command to this file.
-chmodSync('dist/src/main.js', 0o755);
+chmodSync(`${NEXT}/src/main.js`, 0o755);
+
+if (existsSync('dist')) renameSync('dist', FORMER);
+renameSync(NEXT, 'dist');
+rmSync(FORMER, { recursive: true, force: true });

@@ -20,11 +20,13 @@ export type GuardOptions = {
 };
 
 const POLL_INTERVAL_MS = 50;
+/** In a clone, Node.js strips the types of our own code. That memory is not the module's. */
+const TYPE_STRIPPING_BYTES = import.meta.url.endsWith('.ts') ? 40 * 2 ** 20 : 0;
 
 const { parentPid, memoryMaxBytes, responseFd } = workerData as GuardOptions;
 
 setInterval(() => {
-  const rssBytes = process.memoryUsage.rss();
+  const rssBytes = process.memoryUsage.rss() - TYPE_STRIPPING_BYTES;
   if (rssBytes <= memoryMaxBytes && process.ppid === parentPid) return;
   try {
     const text = `The module used ${rssBytes} bytes of memory, exceeding the limit of ${memoryMaxBytes}`;

@@ -120,6 +120,14 @@ describe('custom assignors', function () {
       }));
   });
 
+  it('may hold 45 MiB under the smallest memory limit, also in a clone', () =>
+    inTemporaryFolder(async (folder) => {
+      const source = `globalThis.table = Buffer.alloc(45 * 2 ** 20, 1);
+        await new Promise((resolve) => setTimeout(resolve, 500));${GOOD_AND_HANGING}`;
+      const assign = await fixture.start(folder, source);
+      expect((await assign('healthy')).fallback?.reason).to.equal(undefined);
+    }));
+
   it('do not delay built-in assignors when they hang, and time out their queued groups', () =>
     inTemporaryFolder(async (folder) => {
       const assign = await fixture.start(folder, GOOD_AND_HANGING, {
