@@ -4,7 +4,6 @@
  */
 
 import '../../src/lib/exit-on-old-node.js';
-import { constants } from 'node:os';
 import { Command } from 'commander';
 import { libraryJar } from '../../test/support/direct/java-library.ts';
 import { oracleSkipReason } from '../../test/support/oracle.ts';
@@ -35,16 +34,5 @@ await runBench<Flags>(command, async ({ only }) => {
   const skipReason = oracleSkipReason();
   if (skipReason !== undefined) throw new Error(skipReason);
   libraryJar();
-  const rig = new Rig();
-  // A signal skips the disposal, and Ctrl-C does not reach the brokers.
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    const exit = () => process.exit(128 + constants.signals[signal]);
-    process.on(signal, () => rig.cleanUps.disposed || rig.cleanUps.disposeAsync().finally(exit));
-  }
-  // With `await using`, Node.js 22 would report a syntax error instead of the version that is needed.
-  try {
-    console.log(formatTable(await playRows(rows, rig, console.error)));
-  } finally {
-    await rig[Symbol.asyncDispose]();
-  }
+  await Rig.use(async (rig) => console.log(formatTable(await playRows(rows, rig, console.error))));
 });

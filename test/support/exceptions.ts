@@ -111,6 +111,7 @@ export const EXCEPTIONS = {
   lateWrite: knownGap([], 'its last writes reach the brokers after those of the next owner'),
   resultLostInCrash: knownGap([], 'an at-least-once instance is killed'),
   staleCopy: knownGap([], 'an instance returns with a stale copy'),
+  unflushedStore: knownGap([], 'an instance with a quiet store is killed'),
 
   loadingCoordinator: {
     ...ofPromise(11, 'while its coordinator is loading'),
@@ -129,6 +130,7 @@ export const EXCEPTIONS = {
   untrackedTopic: unnoticedLoss('the topic matches a pattern'),
   assumedReset: unnoticedLoss('the stopped group has no offsets above 0'),
   unknownStop: unnoticedLoss('does not know the offsets at the stop'),
+  recreatedTableInput: unnoticedLoss("an input that is also a table's changelog"),
   earlierLoss: unnoticedLoss("the loss precedes the group's migration"),
   forgottenReader: knownGap(12, 'before the heartbeat of a member that was reading it'),
   unseenReset: knownGap([], 'runs without Headgate up to exactly its former offsets'),

@@ -1,5 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FAST_RETENTION } from '../../../test/interop/lost-state/known-gaps.ts';
 import { SHORT_RETENTION } from '../../../test/interop/lost-state/scenarios.ts';
@@ -29,6 +29,21 @@ export class Rig implements AsyncDisposable {
   #servers: Promise<Servers> | undefined;
   #site: Promise<Site> | undefined;
   #copySite: Promise<CopySite> | undefined;
+
+  /** Runs the work, and stops the rig afterwards or on a signal, because Ctrl-C does not reach the brokers. */
+  static async use(work: (rig: Rig) => Promise<void>): Promise<void> {
+    const rig = new Rig();
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+      const exit = () => process.exit(128 + constants.signals[signal]);
+      process.on(signal, () => rig.cleanUps.disposed || rig.cleanUps.disposeAsync().finally(exit));
+    }
+    // With `await using`, Node.js 22 would report a syntax error instead of the version that is needed.
+    try {
+      await work(rig);
+    } finally {
+      await rig[Symbol.asyncDispose]();
+    }
+  }
 
   site(): Promise<Site> {
     this.#site ??= this.#sharedServers().then((servers) => this.#siteOf(servers));

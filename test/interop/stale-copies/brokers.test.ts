@@ -8,7 +8,14 @@ import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import type { LoadClient } from '../../support/kafka/load-client.ts';
 import { WireClient } from '../../support/server/wire-client.ts';
 import { concurrently } from '../lost-state/site.ts';
-import { COMPACTED, EXACTLY_ONCE, FULL_STOP, OLD_VOLUME, SHORTER_CHANGELOG } from './cases.ts';
+import {
+  COMPACTED,
+  EXACTLY_ONCE,
+  FULL_STOP,
+  OLD_GLOBAL_TABLE,
+  OLD_VOLUME,
+  SHORTER_CHANGELOG,
+} from './cases.ts';
 import { type Case, isDiscarded, testOf } from './expectations.ts';
 import { type Instance, RowsApplication, type Variant } from './rows-application.ts';
 import { EXPIRING, makeCopy, outcomeOf, outdateCopy, returnToCopy } from './scenarios.ts';
@@ -109,6 +116,12 @@ extendedSuite('an application that may not describe the configs of its topics', 
     expect(description).to.contain('TopicAuthorizationException');
   });
 
-  const cases: readonly Case[] = [OLD_VOLUME, FULL_STOP, COMPACTED, SHORTER_CHANGELOG];
+  const cases: readonly Case[] = [
+    OLD_VOLUME,
+    OLD_GLOBAL_TABLE,
+    FULL_STOP,
+    COMPACTED,
+    SHORTER_CHANGELOG,
+  ];
   concurrently(cases.map((each) => testOf(site, { ...each, name: `denied-${each.name}` })));
 });

@@ -1,5 +1,6 @@
 /** What direct mode must make of each scenario, with the library's default settings. */
 
+import { expect } from 'chai';
 import {
   type Case,
   expectRestored,
@@ -21,6 +22,7 @@ import {
   deleteChangelogs,
   emptiedBatch,
   KEPT,
+  killedAndOutdated,
   killedInstance,
   longAbsence,
   longFullStop,
@@ -31,6 +33,10 @@ import {
 } from './scenarios.ts';
 
 export const EXACTLY_ONCE: Variant = { guarantee: 'exactly_once_v2' };
+export const TRANSACTIONAL: Variant = {
+  ...EXACTLY_ONCE,
+  config: { 'enable.transactional.statestores': true },
+};
 const EVERY_KIND: Variant = { stores: ['plain', 'window', 'session', 'versioned'] };
 const GLOBAL: Variant = { stores: ['global'] };
 const TABLE: Variant = { stores: ['table'] };
@@ -86,17 +92,37 @@ export const EMPTIED_BATCH: Case = {
 
 export const KILLED: Case = {
   name: 'killed',
-  title: 'discards a copy that SIGKILL has set back behind expired tombstones',
+  title: 'continues a copy that had applied the expired tombstones before a SIGKILL',
   scenario: killedInstance,
-  expectation: isDiscarded,
+  expectation(app, { rows, expected, restored }) {
+    for (const store of app.variant.stores) {
+      expectRows(rows[store], expected, store);
+      expect(restored[store], `the records restored into ${store}`).to.be.below(
+        Object.keys(KEPT).length,
+      );
+    }
+    expectVerdicts(app, []);
+  },
 };
-/** Under exactly-once, Kafka Streams may wipe the task before the library sees it. */
-export const KILLED_EXACTLY_ONCE: Case = {
+export const KILLED_GLOBAL_TABLE = vary(KILLED, 'global', 'of a global table', GLOBAL);
+export const KILLED_EVERY_KIND = vary(KILLED, 'kinds', 'of every kind of store', EVERY_KIND);
+/** A checkpoint file keeps the older offset, whatever the library flushes. */
+export const KILLED_WITH_CHECKPOINT: Case = {
   ...KILLED,
+  title: 'discards a copy that SIGKILL has set back behind expired tombstones',
+  expectation: isDiscarded,
+  variant: { version: '4.2.2' },
+};
+/** The library flushes nothing, and Kafka Streams may wipe the task before the library sees it. */
+export const KILLED_EXACTLY_ONCE: Case = {
+  ...KILLED_WITH_CHECKPOINT,
   expectation: (app, outcome) => expectRestored(app, outcome),
   variant: EXACTLY_ONCE,
 };
-export const KILLED_GLOBAL_TABLE = vary(KILLED, 'global', 'of a global table', GLOBAL);
+export const KILLED_AND_OUTDATED: Case = {
+  ...vary(OLD_VOLUME, 'killed', 'since a SIGKILL', {}),
+  scenario: killedAndOutdated,
+};
 
 export const LONGER_CHANGELOG: Case = {
   name: 'longer',

@@ -14,7 +14,7 @@ const VERDICTS = {
 };
 const ROUTINE_WARNING = /NetworkClient|StreamsConfig -|OS temp directory|non-default kafka client/;
 
-type Verdict = keyof typeof VERDICTS;
+export type Verdict = keyof typeof VERDICTS;
 export type Expectation = (app: RowsApplication, outcome: Outcome) => void | Promise<void>;
 
 export type Case = {
@@ -34,19 +34,27 @@ export function testOf(site: () => Site, testCase: Case, overrides: Variant = {}
   const id = `${testCase.name}-${coordinator}-${mode}${stores}-${version}`;
   return {
     title: `${testCase.title} (${id})`,
-    async run() {
-      const app = new RowsApplication(id, site(), variant);
-      try {
-        await testCase.expectation(app, await testCase.scenario(app));
-      } catch (error) {
-        const lines = app.log.filter((line) => !ROUTINE_WARNING.test(line)).slice(-20);
-        console.log(`      ${id} failed: ${error}\n${lines.join('\n')}`);
-        throw error;
-      } finally {
-        await app.stop();
-      }
-    },
+    run: () =>
+      withApplication(new RowsApplication(id, site(), variant), async (app) =>
+        testCase.expectation(app, await testCase.scenario(app)),
+      ),
   };
+}
+
+/** Prints the application's log if the work fails, and stops the application in any case. */
+export async function withApplication<T>(
+  app: RowsApplication,
+  work: (app: RowsApplication) => Promise<T>,
+): Promise<T> {
+  try {
+    return await work(app);
+  } catch (error) {
+    const lines = app.log.filter((line) => !ROUTINE_WARNING.test(line)).slice(-20);
+    console.log(`      ${app.id} failed: ${error}\n${lines.join('\n')}`);
+    throw error;
+  } finally {
+    await app.stop();
+  }
 }
 
 /** Compares all rows. The message counts the differences, because a diff has hundreds of lines. */

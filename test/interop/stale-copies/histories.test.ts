@@ -5,11 +5,7 @@ import { type Case, staysStale, testOf } from './expectations.ts';
 import type { Variant } from './rows-application.ts';
 import { useSite } from './site.ts';
 
-const { EXACTLY_ONCE } = cases;
-const TRANSACTIONAL: Variant = {
-  ...EXACTLY_ONCE,
-  config: { 'enable.transactional.statestores': true },
-};
+const { EXACTLY_ONCE, TRANSACTIONAL } = cases;
 /** Two cores can run this many applications without missing their timeouts. */
 const RUNNING_MAX = 24;
 
@@ -43,7 +39,9 @@ describe('the local copies of real applications', () => {
 
   const stale = [
     ...tests([...cases.OLD_KINDS, cases.KILLED, cases.KILLED_GLOBAL_TABLE]),
-    ...tests([cases.KILLED_EXACTLY_ONCE]),
+    ...tests([cases.KILLED_EXACTLY_ONCE, cases.KILLED_EVERY_KIND, cases.KILLED_AND_OUTDATED]),
+    ...tests([cases.KILLED_WITH_CHECKPOINT]),
+    ...tests([cases.KILLED], { version: '4.3.2' }),
     ...tests([cases.OLD_GLOBAL_TABLE, cases.OLD_EVERY_KIND], EXACTLY_ONCE),
     ...underBoth([cases.OLD_TABLE, cases.OLD_THREADS, cases.ONE_OF_TWO]),
     ...underBoth([cases.OLD_STANDBY, cases.OLD_WARMUP, cases.EMPTIED_BATCH]),
@@ -64,7 +62,7 @@ describe('the local copies of real applications', () => {
   // From 4.3 on, Kafka Streams keeps a store's offset inside RocksDB.
   const olderReleases = ['4.2.2', '4.3.2'].flatMap((version) => [
     ...tests([cases.UNLOGGED_STORE, cases.RECREATED_GLOBAL_TABLE], { version }),
-    ...tests([cases.KILLED, cases.OLD_GLOBAL_TABLE, cases.OLD_STANDBY], { version }),
+    ...tests([cases.OLD_GLOBAL_TABLE, cases.OLD_STANDBY], { version }),
     ...underBoth([cases.OLD_EVERY_KIND, cases.SHORTER_CHANGELOG, ...cases.HARMLESS], { version }),
     ...underBoth([cases.EMPTIED_BATCH], { version }),
     ...tests([cases.ABORTED_DURING_STOP], { version }),

@@ -14,7 +14,7 @@ const WAIT_MS = 180_000;
 /** `RowsApp.java` derives a store's kind from its name. */
 export type Store =
   | ('plain' | 'patient' | 'window' | 'session' | 'versioned')
-  | ('unlogged' | 'custom' | 'table' | 'global');
+  | ('unlogged' | 'custom' | 'table' | 'global' | 'lookup');
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 export type Rows = Readonly<Record<string, string>>;
 export type ByStore<T> = Readonly<Partial<Record<Store, T>>>;
@@ -46,7 +46,12 @@ type Status = {
   readonly isAdminPaused: boolean;
 };
 export type Instance = { readonly name: string; readonly jvm: LoadClient };
-type StartOptions = { readonly jvm?: LoadClient; readonly pausesAdmin?: boolean };
+type StartOptions = {
+  readonly jvm?: LoadClient;
+  readonly pausesAdmin?: boolean;
+  /** The stores whose changelog is turned off in this run. */
+  readonly unlogged?: readonly Store[];
+};
 
 /** Returns rows with the keys `prefix0`, `prefix1` and so on, which fill the partitions in turn. */
 export function rowsOf<T>(prefix: string, count: number, value: T): Record<string, T> {
@@ -112,6 +117,7 @@ export class RowsApplication {
   }
 
   changelogOf(store: Store): string {
+    if (store === 'lookup') return `${this.table}-lookup`;
     return store === 'table' || store === 'global' ? this.table : `${this.id}-${store}-changelog`;
   }
 
@@ -126,6 +132,14 @@ export class RowsApplication {
     this.#topicConfig = topicConfig;
     await this.site.admin.call('createTopics', { topics: { [this.input]: partitions } });
     if (this.hasTable) await this.createTable();
+    // The second global table keeps its tombstones for a day.
+    if (this.variant.stores.includes('lookup')) {
+      const topics = { [this.changelogOf('lookup')]: partitions };
+      await this.site.admin.call('createTopics', {
+        topics,
+        config: { 'cleanup.policy': 'compact' },
+      });
+    }
     if (Object.keys(groupConfig).length === 0 || coordinator === 'classic') return;
     const bootstrap = this.#coordinatorAddress();
     await this.site.admin.call('setGroupConfig', { bootstrap, group: this.id, set: groupConfig });
@@ -146,7 +160,7 @@ export class RowsApplication {
   /** Starts an instance, and does not wait for it. */
   async launch(disk: string, options: StartOptions = {}): Promise<Instance> {
     const { version, stores, guarantee, config } = this.variant;
-    const { jvm = await this.site.sharedJvm(version), pausesAdmin = false } = options;
+    const { jvm = await this.site.sharedJvm(version), pausesAdmin = false, unlogged } = options;
     const name = `${this.id}-${disk}${++this.#starts}`;
     const topicConfig = Object.entries(this.#topicConfig).map(([key, v]) => [`topic.${key}`, v]);
     const settings = {
@@ -165,7 +179,7 @@ export class RowsApplication {
       ...config,
     };
     const topics = { input: this.input, table: this.table };
-    const fields = { name, stores, ...topics, windowMs: this.#windowMs, pausesAdmin };
+    const fields = { name, stores, ...topics, windowMs: this.#windowMs, pausesAdmin, unlogged };
     const instance = { name, jvm };
     this.#jvms.add(jvm);
     await jvm.call('start', { ...fields, config: settings });
@@ -214,7 +228,10 @@ export class RowsApplication {
   async write(rows: Readonly<Record<string, string | null>>): Promise<void> {
     const jvm = await this.site.sharedJvm(this.variant.version);
     for (const [key, value] of Object.entries(rows)) this.#expected.set(key, value);
-    for (const topic of this.hasTable ? [this.input, this.table] : [this.input])
+    const sources = this.variant.stores
+      .map((store) => this.changelogOf(store))
+      .filter((topic) => topic.startsWith(this.table));
+    for (const topic of [this.input, ...sources])
       await jvm.call('write', { topic, rows, partitions: this.variant.partitions });
   }
 

@@ -17,10 +17,10 @@ import {
 } from './rows-application.ts';
 
 /** How long a changelog keeps its tombstones. Kafka's default is a day. */
-const RETENTION_MS = 8_000;
+export const RETENTION_MS = 8_000;
 /** The broker compacts only closed segments, and a write closes a segment that is this old. */
 const COMPACTING = { 'segment.ms': 2_000, 'min.cleanable.dirty.ratio': 0.001 };
-const SHORT_RETENTION = { 'delete.retention.ms': RETENTION_MS };
+export const SHORT_RETENTION = { 'delete.retention.ms': RETENTION_MS };
 export const EXPIRING: Settings = { ...COMPACTING, ...SHORT_RETENTION };
 const TICK_INTERVAL_MS = 2_000;
 
@@ -69,7 +69,8 @@ async function deleteAndExpire(app: RowsApplication): Promise<void> {
 
 /** Keeps writing until no changelog with the short retention has a trace of the deleted rows. */
 async function expireTombstones(app: RowsApplication): Promise<void> {
-  const stores = app.variant.stores.filter((store) => !['patient', 'unlogged'].includes(store));
+  const patient = ['patient', 'lookup', 'unlogged'];
+  const stores = app.variant.stores.filter((store) => !patient.includes(store));
   await tickUntil(app, 'the tombstones to expire', async () => {
     for (const store of stores)
       if ((await app.changelogKeys(store)).some((key) => key.includes('deleted'))) return false;
@@ -77,7 +78,11 @@ async function expireTombstones(app: RowsApplication): Promise<void> {
   });
 }
 
-async function tickUntil(app: RowsApplication, description: string, poll: () => Promise<boolean>) {
+export async function tickUntil(
+  app: RowsApplication,
+  description: string,
+  poll: () => Promise<boolean>,
+) {
   await app.waitFor(description, () => app.tick().then(poll), TICK_INTERVAL_MS);
 }
 
@@ -142,7 +147,10 @@ export const emptiedBatch: Scenario = async (app) => {
   return returnToCopy(app);
 };
 
-/** RocksDB has no write-ahead log, so SIGKILL sets a store back to its last flush, here the copy. */
+/**
+ * RocksDB has no write-ahead log, so SIGKILL sets a store back to its last flush. Unless the library
+ * has flushed it since, that is the copy from before the deletions.
+ */
 export const killedInstance: Scenario = async (app) => {
   await app.create(EXPIRING);
   await makeCopy(app);
@@ -150,6 +158,17 @@ export const killedInstance: Scenario = async (app) => {
   await deleteAndExpire(app);
   await app.currentRows(instance);
   await app.kill(instance);
+  return returnToCopy(app);
+};
+
+/** An instance is killed, and returns only after another one has deleted rows long ago. */
+export const killedAndOutdated: Scenario = async (app) => {
+  await app.create(EXPIRING);
+  await makeCopy(app);
+  const instance = await app.start('a', { jvm: await app.ownJvm() });
+  await sleep(RETENTION_MS / 2);
+  await app.kill(instance);
+  await outdateCopy(app);
   return returnToCopy(app);
 };
 

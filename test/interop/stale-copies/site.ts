@@ -20,7 +20,7 @@ export const FAST_CLEANER = {
 const BROKER_SETTINGS = { ...FAST_CLEANER, 'auto.create.topics.enable': 'false' };
 const JVM_OPTIONS = [
   '-Xmx1g',
-  '-Dorg.slf4j.simpleLogger.log.io.headgate=info',
+  '-Dorg.slf4j.simpleLogger.log.io.headgate=debug',
   '-Dorg.slf4j.simpleLogger.showDateTime=true',
 ];
 

@@ -11,10 +11,17 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.Config;
+import org.apache.kafka.clients.admin.ConfigEntry;
+import org.apache.kafka.clients.admin.DescribeConfigsResult;
+import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.Serde;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
@@ -58,7 +65,8 @@ import org.apache.kafka.streams.state.WindowStore;
  * config       the Streams settings
  * stores       the names of the stores, which also select their kinds, see {@link #topology}
  * input        the topic from which the stores of the tasks are filled
- * table        the topic of the store "table" or "global"
+ * table        the topic of the store "table" or "global"; that of "lookup" has the suffix "-lookup"
+ * unlogged     the stores whose changelog is turned off in this run
  * windowMs     the start of the window or session that holds every row
  * pausesAdmin  pause the first lookup of a topic, if {@link PausingSupplier} is configured
  * </pre>
@@ -75,6 +83,8 @@ public final class RowsApp {
     private final Map<String, Long> replicated = new ConcurrentHashMap<>();
     private final List<String> failures = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Void> adminResumed = new CompletableFuture<>();
+    private final LongAdder processed = new LongAdder();
+    private final AtomicLong longestGapNanos = new AtomicLong();
     private final Thread starter;
     private volatile boolean isStartInterrupted;
     private volatile boolean isAdminPaused;
@@ -129,6 +139,11 @@ public final class RowsApp {
             "restored", restored, "replicated", replicated, "failures", failures, "isAdminPaused", isAdminPaused);
     }
 
+    /** Returns the records that the tasks have processed, and a task's longest time between two since the last call. */
+    Map<String, Object> progress() {
+        return Map.of("processed", processed.sum(), "longestGapMs", longestGapNanos.getAndSet(0) / 1_000_000);
+    }
+
     static String describe(Throwable error) {
         return error.getCause() == null ? error.toString() : error + " <- " + describe(error.getCause());
     }
@@ -144,8 +159,11 @@ public final class RowsApp {
                 builder.table(options.get("table").asText(), Materialized.as(name));
             } else if (name.equals("global")) {
                 builder.globalTable(options.get("table").asText(), Materialized.as(name));
+            } else if (name.equals("lookup")) {
+                builder.globalTable(options.get("table").asText() + "-lookup", Materialized.as(name));
             } else {
-                builder.addStateStore(storeBuilder(name));
+                boolean isUnlogged = options.path("unlogged").toString().contains('"' + name + '"');
+                builder.addStateStore(isUnlogged ? storeBuilder(name).withLoggingDisabled() : storeBuilder(name));
                 input.process(() -> new Writer(name), name);
             }
         }
@@ -170,6 +188,7 @@ public final class RowsApp {
 
     private final class Writer extends ContextualProcessor<String, String, Void, Void> {
         private final String name;
+        private long processedAtNanos;
 
         Writer(String name) {
             this.name = name;
@@ -178,6 +197,10 @@ public final class RowsApp {
         @Override
         @SuppressWarnings("unchecked")
         public void process(Record<String, String> row) {
+            long nowNanos = System.nanoTime();
+            if (processedAtNanos != 0) longestGapNanos.accumulateAndGet(nowNanos - processedAtNanos, Math::max);
+            processedAtNanos = nowNanos;
+            processed.increment();
             StateStore store = context().getStateStore(name);
             long windowMs = options.get("windowMs").asLong();
             switch (name) {
@@ -280,6 +303,22 @@ public final class RowsApp {
         @Override public Admin getAdmin(Map<String, Object> config) {
             return forwarding(Admin.class, super.getAdmin(config), method -> {
                 if (method.equals("describeTopics") || method.equals("describeConfigs")) pause.run();
+            });
+        }
+    }
+
+    /** Reports the topics' configs as Redpanda does if it never removes a tombstone. */
+    public static final class EndlessRetentionSupplier extends DefaultKafkaClientSupplier {
+        private static final Config TOPIC_CONFIG =
+            new Config(List.of(new ConfigEntry("cleanup.policy", "compact"), new ConfigEntry("delete.retention.ms", "-1")));
+
+        @Override public Admin getAdmin(Map<String, Object> config) {
+            Admin admin = super.getAdmin(config);
+            return (Admin) Proxy.newProxyInstance(RowsApp.class.getClassLoader(), new Class<?>[] {Admin.class}, (proxy, method, args) -> {
+                if (!method.getName().equals("describeConfigs")) return method.invoke(admin, args);
+                Map<ConfigResource, KafkaFuture<Config>> results = new HashMap<>();
+                for (Object topic : (Iterable<?>) args[0]) results.put((ConfigResource) topic, KafkaFuture.completedFuture(TOPIC_CONFIG));
+                return new DescribeConfigsResult(results) { };
             });
         }
     }

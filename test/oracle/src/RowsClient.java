@@ -11,6 +11,8 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -74,6 +76,8 @@ public final class RowsClient {
                 application.start();
             }
             case "status" -> { return applications.get(name).status(); }
+            case "progress" -> { return applications.get(name).progress(); }
+            case "load" -> load(command);
             case "rows" -> { return applications.get(name).rows(command.get("keys"), command.path("replicas").asBoolean()); }
             case "resumeAdmin" -> applications.get(name).resumeAdmin();
             case "close" -> { return applications.get(name).close(); }
@@ -93,6 +97,18 @@ public final class RowsClient {
             sent.add(producer.send(new ProducerRecord<>(command.get("topic").asText(), partition, row.getKey(), row.getValue().textValue())));
         });
         for (Future<?> future : sent) future.get();
+    }
+
+    /** Writes "count" rows with random keys, and values of "bytes" to "topic", at most "perSecond" in a second. */
+    private void load(JsonNode command) {
+        String value = "x".repeat(command.get("bytes").asInt());
+        long intervalNanos = 1_000_000_000L / command.get("perSecond").asLong();
+        long startNanos = System.nanoTime();
+        for (long i = 0; i < command.get("count").asLong(); i++) {
+            LockSupport.parkNanos(startNanos + i * intervalNanos - System.nanoTime());
+            producer.send(new ProducerRecord<>(command.get("topic").asText(), Long.toHexString(ThreadLocalRandom.current().nextLong()), value));
+        }
+        producer.flush();
     }
 
     /** Returns the key of each committed record of a topic, including the tombstones. */

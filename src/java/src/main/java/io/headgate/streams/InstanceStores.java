@@ -37,7 +37,12 @@ final class InstanceStores {
             ApplicationProperties.tagsOf(config));
     copies =
         new LocalCopies(
-            survey, state.directory(), state.admin(), groupId, isExactlyOnce, report::isMovable);
+            survey,
+            state.directory(),
+            state.admin(),
+            groupId,
+            state.guarantee(isExactlyOnce),
+            report::isMovable);
     Consumer<byte[], byte[]> global = GLOBAL_CONSUMER.get();
     GLOBAL_CONSUMER.remove();
     if (global != null && state.hasGlobalStores()) {

@@ -63,6 +63,7 @@ final class StateInternals {
     checkField(missing, TopologyMetadata.class, TaskManager.class, "topologyMetadata");
     checkField(missing, StateDirectory.class, TaskManager.class, "stateDirectory");
     checkField(missing, ChangelogReader.class, TaskManager.class, "changelogReader");
+    checkField(missing, StreamsConfig.class, TopologyMetadata.class, "config");
     checkField(missing, File.class, StateDirectory.class, "stateDir");
     checkField(missing, Map.class, StateDirectory.class, "lockedTasksToOwner");
     checkField(missing, Admin.class, StoreChangelogReader.class, "adminClient");
@@ -104,6 +105,17 @@ final class StateInternals {
 
   Admin admin() {
     return references.adminClient;
+  }
+
+  LocalCopies.Guarantee guarantee(boolean isExactlyOnce) {
+    // The values have only the configs that this release of Kafka knows.
+    Map<String, ?> values = ((StreamsConfig) read(topologies, "config")).values();
+    if (!isExactlyOnce) {
+      return LocalCopies.Guarantee.AT_LEAST_ONCE;
+    }
+    return Boolean.TRUE.equals(values.get("enable.transactional.statestores"))
+        ? LocalCopies.Guarantee.EXACTLY_ONCE_WITH_TRANSACTIONAL_STORES
+        : LocalCopies.Guarantee.EXACTLY_ONCE;
   }
 
   boolean hasGlobalStores() {

@@ -33,18 +33,23 @@ final class Changelog {
   /** The group's offset in an input. It is {@link Long#MAX_VALUE} for any other changelog. */
   private final long committedOffset;
 
+  /** Whether the topic is a task's input that was created again, and has no record at all. */
+  private final boolean isRecreatedEmpty;
+
   Changelog(
       long askedAtMs,
       String topicId,
       long startOffset,
       long endOffset,
       long committedOffset,
-      Map<String, String> configs) {
+      Map<String, String> configs,
+      boolean isRecreatedEmpty) {
     this.askedAtMs = askedAtMs;
     this.topicId = topicId;
     this.startOffset = startOffset;
     this.endOffset = endOffset;
     this.committedOffset = committedOffset;
+    this.isRecreatedEmpty = isRecreatedEmpty;
     checkedUpTo = Math.min(endOffset - 1, committedOffset);
     policy = configs.get(TopicConfig.CLEANUP_POLICY_CONFIG);
     String retention = TopicConfig.DELETE_RETENTION_MS_CONFIG;
@@ -52,8 +57,10 @@ final class Changelog {
         Long.parseLong(configs.getOrDefault(retention, DEFAULT_DELETE_RETENTION_MS).trim());
   }
 
-  boolean mayBeCompacted() {
-    return policy == null || policy.contains(TopicConfig.CLEANUP_POLICY_COMPACT);
+  /** Redpanda reports a negative retention for a topic whose tombstones it never removes. */
+  boolean mayLoseTombstones() {
+    return deleteRetentionMs >= 0
+        && (policy == null || policy.contains(TopicConfig.CLEANUP_POLICY_COMPACT));
   }
 
   /**
@@ -70,13 +77,14 @@ final class Changelog {
 
   /** Returns why the topic may lack rows of a table, or null if it has them all. */
   String describeIncompleteness() {
-    if (policy == null) {
-      return "whose cleanup.policy cannot be read without DESCRIBE_CONFIGS";
+    if (isRecreatedEmpty) {
+      return "which is now empty";
     }
-    if (policy.contains(TopicConfig.CLEANUP_POLICY_DELETE)) {
+    if (policy != null && policy.contains(TopicConfig.CLEANUP_POLICY_DELETE)) {
       return "whose cleanup.policy includes delete";
     }
-    // Compaction never moves the start of a log, so an earlier policy has deleted these records.
+    // Compaction never moves the start of a log, so the start also shows what an earlier or an
+    // unknown policy has deleted.
     return startOffset > 0 ? "whose first " + startOffset + " offsets have been deleted" : null;
   }
 }

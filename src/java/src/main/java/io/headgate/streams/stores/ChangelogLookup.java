@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.Config;
 import org.apache.kafka.clients.admin.ListConsumerGroupOffsetsSpec;
@@ -29,7 +30,9 @@ import org.apache.kafka.common.errors.RetriableException;
  */
 final class ChangelogLookup {
   private final long askedAtMs = System.currentTimeMillis();
+  private final Admin admin;
   private final StoreSurvey survey;
+  private final Map<TopicPartition, CopyStamp> inputStamps = new HashMap<>();
   private final Map<String, CompletableFuture<TopicDescription>> descriptions = new HashMap<>();
   private final Map<ConfigResource, KafkaFuture<Config>> configs;
   private final CompletableFuture<ListOffsetsResult> starts;
@@ -38,7 +41,13 @@ final class ChangelogLookup {
   /** Null if no changelog is an input of a task. */
   private final KafkaFuture<Map<TopicPartition, OffsetAndMetadata>> committed;
 
-  ChangelogLookup(Admin admin, String groupId, StoreSurvey survey, Set<TopicPartition> partitions) {
+  ChangelogLookup(
+      Admin admin,
+      String groupId,
+      StoreSurvey survey,
+      StampFiles stamps,
+      Set<TopicPartition> partitions) {
+    this.admin = admin;
     this.survey = survey;
     Set<String> topics = partitions.stream().map(TopicPartition::topic).collect(Collectors.toSet());
     admin
@@ -55,6 +64,7 @@ final class ChangelogLookup {
     starts = existing.thenApply(found -> admin.listOffsets(specs(found, OffsetSpec.earliest())));
     ends = existing.thenApply(found -> admin.listOffsets(specs(found, OffsetSpec.latest())));
     List<TopicPartition> inputs = partitions.stream().filter(this::isTaskInput).toList();
+    inputs.forEach(input -> inputStamps.put(input, stamps.read(input)));
     ListConsumerGroupOffsetsSpec spec = new ListConsumerGroupOffsetsSpec().topicPartitions(inputs);
     committed =
         inputs.isEmpty()
@@ -87,10 +97,32 @@ final class ChangelogLookup {
     CompletableFuture<Map<String, String>> config = configsOf(partition.topic());
     Uuid id = topic == null ? null : topic.topicId();
     String topicId = id == null || id.equals(Uuid.ZERO_UUID) ? null : id.toString();
-    return CompletableFuture.allOf(start, end, limit, config)
+    CopyStamp stamp = inputStamps.get(partition);
+    CompletableFuture<Boolean> isRecreatedEmpty =
+        stamp != null && stamp.isOfAnotherTopic(topicId) ? isEmpty(topic) : known(false);
+    return CompletableFuture.allOf(start, end, limit, config, isRecreatedEmpty)
         .thenApply(_ ->
             new Changelog(
-                askedAtMs, topicId, start.join(), end.join(), limit.join(), config.join()));
+                askedAtMs,
+                topicId,
+                start.join(),
+                end.join(),
+                limit.join(),
+                config.join(),
+                isRecreatedEmpty.join()));
+  }
+
+  /**
+   * Asks about all partitions, because one is also empty if no row of a loaded table falls into it.
+   */
+  private CompletableFuture<Boolean> isEmpty(TopicDescription topic) {
+    Set<TopicPartition> all =
+        IntStream.range(0, topic.partitions().size())
+            .mapToObj(index -> new TopicPartition(topic.name(), index))
+            .collect(Collectors.toSet());
+    return orNull(admin.listOffsets(specs(all, OffsetSpec.latest())).all())
+        .thenApply(
+            ends -> ends == null || ends.values().stream().allMatch(end -> end.offset() == 0));
   }
 
   private CompletableFuture<Long> committedOffset(TopicPartition partition) {

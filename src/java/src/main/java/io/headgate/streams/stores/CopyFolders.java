@@ -8,22 +8,25 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.streams.errors.ProcessorStateException;
 import org.apache.kafka.streams.processor.TaskId;
+import org.apache.kafka.streams.state.internals.OffsetCheckpoint;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Deletes the logged stores of the tasks that are condemned, once Kafka has closed them.
+ * Deletes the logged stores of the copies that are condemned, once Kafka has closed them.
  *
- * <p>A file outside the task's directory marks the task until its deletion is complete. The next
+ * <p>A file outside the task's directory marks the copy until its deletion is complete. The next
  * start thus finishes a deletion that a kill has interrupted, before Kafka opens any store.
  */
 final class CopyFolders {
@@ -31,14 +34,14 @@ final class CopyFolders {
   private static final String GLOBAL_NAME = "global";
   private static final String MARK_PREFIX = "headgate-discard-";
   private static final Pattern MARK =
-      Pattern.compile(MARK_PREFIX + "(" + GLOBAL_NAME + "|\\d{1,9}_\\d{1,9})");
+      Pattern.compile(MARK_PREFIX + "(" + GLOBAL_NAME + "|\\d{1,9}_\\d{1,9})(?:-(.+))?");
 
   private final Path root;
   private final StoreSurvey survey;
   private final StampFiles stamps;
   private final Object lock;
   private final Map<TaskId, Thread> owners;
-  private final Set<TaskId> condemned = ConcurrentHashMap.newKeySet();
+  private final Set<Copy> condemned = ConcurrentHashMap.newKeySet();
 
   CopyFolders(
       Path root, StoreSurvey survey, StampFiles stamps, Object lock, Map<TaskId, Thread> owners) {
@@ -51,11 +54,13 @@ final class CopyFolders {
       Matcher mark = MARK.matcher(entry.getFileName().toString());
       if (mark.matches()) {
         String name = mark.group(1);
-        condemned.add(name.equals(GLOBAL_NAME) ? StoreSurvey.GLOBAL : TaskId.parse(name));
+        TaskId task = name.equals(GLOBAL_NAME) ? StoreSurvey.GLOBAL : TaskId.parse(name);
+        Copy copy = new Copy(task, mark.group(2));
+        condemned.add(copy);
         LOG.warn(
-            "The local copy in {} is discarded and restored, because an earlier attempt to discard"
-                + " it was interrupted.",
-            root.resolve(name));
+            "{} is discarded and restored, because an earlier attempt to {} it was interrupted.",
+            copy.describe(root),
+            copy.isWhole() ? "discard" : "flush or discard");
       }
     }
   }
@@ -75,16 +80,25 @@ final class CopyFolders {
   }
 
   boolean isCondemned(TaskId task) {
-    return condemned.contains(task);
+    return condemned.contains(Copy.whole(task));
   }
 
-  void condemn(TaskId task) {
+  void condemn(Copy copy) {
     try {
-      Files.write(markOf(task), new byte[0]);
+      mark(copy);
     } catch (IOException e) {
-      LOG.warn("Cannot write {}. The copy is discarded without that mark.", markOf(task), e);
+      LOG.warn("Cannot write {}. The copy is discarded without that mark.", markOf(copy), e);
     }
-    condemned.add(task);
+    condemned.add(copy);
+  }
+
+  /** Makes the next start discard a copy. */
+  void mark(Copy copy) throws IOException {
+    Files.write(markOf(copy), new byte[0]);
+  }
+
+  void unmark(Copy copy) throws IOException {
+    Files.deleteIfExists(markOf(copy));
   }
 
   /** Deletes each condemned copy that no thread has open, and keeps all threads out meanwhile. */
@@ -93,54 +107,71 @@ final class CopyFolders {
       return;
     }
     synchronized (lock) {
-      for (TaskId task : condemned) {
-        if (!owners.containsKey(task)) {
-          delete(task);
-          condemned.remove(task);
+      for (Copy copy : condemned) {
+        if (!owners.containsKey(copy.task())) {
+          delete(copy);
+          condemned.remove(copy);
         }
       }
     }
   }
 
-  /**
-   * Kafka forgets the offsets of all the task's stores, so all that have a changelog must start
-   * empty. The checkpoints go first, because an offset must never outlive its store.
-   */
-  private void delete(TaskId task) {
-    Path directory = directoryOf(root, task);
+  /** The offsets go first, because an offset must never outlive its store. */
+  private void delete(Copy copy) {
+    Path directory = directoryOf(root, copy.task());
     List<Path> entries = new ArrayList<>(list(directory));
-    List<Path> doomed =
-        new ArrayList<>(entries.stream().filter(CopyFolders::isCheckpoint).toList());
     if (entries.remove(directory.resolve("rocksdb"))) {
       entries.addAll(list(directory.resolve("rocksdb")));
     }
-    entries.stream().filter(entry -> belongsToLoggedStore(task, entry)).forEach(doomed::add);
-    stamps.list(task).forEach(partition -> doomed.add(stamps.fileOf(partition)));
-    doomed.add(markOf(task));
+    List<Path> doomed = new ArrayList<>();
+    entries.stream().filter(entry -> belongsToLoggedStore(copy, entry)).forEach(doomed::add);
+    stamps.list(copy).forEach(partition -> doomed.add(stamps.fileOf(partition)));
     try {
+      for (Path checkpoint : entries.stream().filter(CopyFolders::isCheckpoint).toList()) {
+        deleteOffsets(copy, checkpoint);
+      }
       for (Path entry : doomed) {
         Utils.delete(entry.toFile());
       }
-    } catch (IOException e) {
+      unmark(copy);
+    } catch (IOException | IllegalArgumentException e) {
       throw new ProcessorStateException(
           "Cannot discard the stale copy in " + directory + ". Delete it, and restart.", e);
     }
+  }
+
+  private void deleteOffsets(Copy copy, Path file) throws IOException {
+    if (copy.isWhole()) {
+      Files.deleteIfExists(file);
+    } else if (!file.toString().endsWith(".tmp")) {
+      OffsetCheckpoint checkpoint = new OffsetCheckpoint(file.toFile());
+      Map<TopicPartition, Long> offsets = new HashMap<>(checkpoint.read());
+      if (offsets.keySet().removeIf(partition -> isChangelogOf(copy, partition))) {
+        checkpoint.write(offsets);
+      }
+    }
+  }
+
+  private boolean isChangelogOf(Copy copy, TopicPartition partition) {
+    Store store = survey.storeOf(partition.topic());
+    return store != null && copy.contains(store);
   }
 
   /**
    * A store's files have its name, alone or with a suffix such as {@code .position}. The longest
    * name decides between the stores "a" and "a.b". A file of no current store stays.
    */
-  private boolean belongsToLoggedStore(TaskId task, Path entry) {
+  private boolean belongsToLoggedStore(Copy copy, Path entry) {
     String name = entry.getFileName() + ".";
-    return survey.persistentStoresOf(task).stream()
+    return survey.persistentStoresOf(copy.task()).stream()
         .filter(store -> name.startsWith(store.name + "."))
         .max(Comparator.comparing(store -> store.name.length()))
-        .filter(store -> store.changelog != null)
+        .filter(store -> store.changelog != null && copy.contains(store))
         .isPresent();
   }
 
-  private Path markOf(TaskId task) {
-    return root.resolve(MARK_PREFIX + directoryOf(root, task).getFileName());
+  private Path markOf(Copy copy) {
+    String suffix = copy.isWhole() ? "" : "-" + copy.storeName();
+    return root.resolve(MARK_PREFIX + directoryOf(root, copy.task()).getFileName() + suffix);
   }
 }

@@ -57,15 +57,14 @@ final class CopyStamp {
     return topicId;
   }
 
-  boolean isOfAnotherTopic(Changelog changelog) {
-    return changelog.topicId != null
-        && !topicId.equals(UNKNOWN_ID)
-        && !topicId.equals(changelog.topicId);
+  /** Whether both ids are known, and differ. An unknown id is null. */
+  boolean isOfAnotherTopic(String currentId) {
+    return currentId != null && !topicId.equals(UNKNOWN_ID) && !topicId.equals(currentId);
   }
 
   /** Adds a sample of the copy's own topic, and drops those that add little. */
   void add(Changelog changelog) {
-    if (isOfAnotherTopic(changelog) || changelog.endOffset < 0) {
+    if (isOfAnotherTopic(changelog.topicId) || changelog.endOffset < 0) {
       return;
     }
     topicId = changelog.topicId == null ? topicId : changelog.topicId;
@@ -82,7 +81,7 @@ final class CopyStamp {
   /** Whether no tombstone from the offset on can have been removed. */
   boolean covers(long offset, Changelog changelog, long nowMs) {
     return offset >= changelog.checkedUpTo
-        || !changelog.mayBeCompacted()
+        || !changelog.mayLoseTombstones()
         || samples.stream()
             .anyMatch(sample ->
                 offset >= sample.endOffset - 1

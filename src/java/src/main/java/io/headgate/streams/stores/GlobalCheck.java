@@ -3,6 +3,7 @@ package io.headgate.streams.stores;
 import io.headgate.streams.Headgate;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -21,7 +22,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Checks the copy of the global stores before Kafka opens it. Afterwards, Kafka could delete that
+ * Checks the copy of each global store before Kafka opens it. Afterwards, Kafka could delete that
  * copy only by failing the application's start.
  */
 public final class GlobalCheck implements FetchListener {
@@ -49,9 +50,16 @@ public final class GlobalCheck implements FetchListener {
     this.consumer = consumer;
   }
 
-  /** Discards the copy if it may be stale, and waits for the brokers to tell. */
+  /** Discards each copy that may be stale, and waits for the brokers to tell. */
   public void run() {
-    judge();
+    Set<TopicPartition> stamped = copies.stamps.list(Copy.whole(StoreSurvey.GLOBAL));
+    Map<Copy, Map<TopicPartition, Changelog>> byCopy = new HashMap<>();
+    lookUp(stamped)
+        .forEach((partition, changelog) ->
+            byCopy
+                .computeIfAbsent(copies.survey.copyOf(partition), _ -> new HashMap<>())
+                .put(partition, changelog));
+    byCopy.forEach(this::judge);
     copies.folders.sweep();
   }
 
@@ -65,10 +73,9 @@ public final class GlobalCheck implements FetchListener {
     finder.fetched(topic, partition, batches);
   }
 
-  private void judge() {
-    Set<TopicPartition> stamped = copies.stamps.list(StoreSurvey.GLOBAL);
-    Map<TopicPartition, Changelog> changelogs = stamped.isEmpty() ? null : lookUp(stamped);
-    if (changelogs == null || copies.rejectIfRecreated(StoreSurvey.GLOBAL, changelogs, CLOSED)) {
+  private void judge(Copy copy, Map<TopicPartition, Changelog> changelogs) {
+    Set<TopicPartition> stamped = copies.stamps.list(copy);
+    if (copies.rejectIfRecreated(changelogs, CLOSED)) {
       return;
     }
     Map<TopicPartition, Long> offsets = GlobalOffsets.read(copies.root, copies.survey, stamped);
@@ -88,8 +95,11 @@ public final class GlobalCheck implements FetchListener {
     }
   }
 
-  /** Returns null if a topic is missing, which Kafka's own start reports. */
+  /** Returns nothing if a topic is missing, which Kafka's own start reports. */
   private Map<TopicPartition, Changelog> lookUp(Set<TopicPartition> stamped) {
+    if (stamped.isEmpty()) {
+      return Map.of();
+    }
     Set<TopicPartition> partitions = new HashSet<>(stamped);
     partitions.addAll(copies.survey.changelogsOf(StoreSurvey.GLOBAL));
     while (true) {
@@ -97,7 +107,7 @@ public final class GlobalCheck implements FetchListener {
         return copies.lookUp.apply(partitions).results(partitions).get();
       } catch (ExecutionException e) {
         if (e.getCause() instanceof UnknownTopicOrPartitionException) {
-          return null;
+          return Map.of();
         }
         LOG.warn(
             "The check of the global stores waits for the brokers: {}", e.getCause().toString());

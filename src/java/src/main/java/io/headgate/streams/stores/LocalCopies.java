@@ -3,12 +3,15 @@ package io.headgate.streams.stores;
 import io.headgate.streams.Headgate;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.TaskId;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -48,6 +51,18 @@ public final class LocalCopies {
    */
   public record Directory(Path root, Object lock, Map<TaskId, Thread> owners) {}
 
+  /** What a kill or a rejection does to the stores of a task. */
+  public enum Guarantee {
+    /** Kafka continues the stores. */
+    AT_LEAST_ONCE,
+    /**
+     * Kafka wipes a rejected task, and a killed one if any of its stores was flushed while open.
+     */
+    EXACTLY_ONCE,
+    /** Kafka wipes a rejected task, but continues a killed one. */
+    EXACTLY_ONCE_WITH_TRANSACTIONAL_STORES
+  }
+
   /**
    * Finishes the deletions of an earlier run. Kafka must not have opened any store yet.
    *
@@ -55,7 +70,7 @@ public final class LocalCopies {
    * @param directory its state directory
    * @param admin its admin client
    * @param groupId its id
-   * @param isExactlyOnce whether Kafka wipes all stores of a task that the library rejects
+   * @param guarantee its processing guarantee
    * @param isMovable whether a store is listed in {@code streams.movable.stores}
    */
   public LocalCopies(
@@ -63,16 +78,18 @@ public final class LocalCopies {
       Directory directory,
       Admin admin,
       String groupId,
-      boolean isExactlyOnce,
+      Guarantee guarantee,
       Predicate<String> isMovable) {
     this.survey = survey;
-    this.isExactlyOnce = isExactlyOnce;
+    isExactlyOnce = guarantee != Guarantee.AT_LEAST_ONCE;
     mayBeWiped = isMovable;
     root = directory.root();
-    lookUp = partitions -> new ChangelogLookup(admin, groupId, survey, partitions);
     stamps = new StampFiles(root, survey);
+    lookUp = partitions -> new ChangelogLookup(admin, groupId, survey, stamps, partitions);
     folders = new CopyFolders(root, survey, stamps, directory.lock(), directory.owners());
-    sampler = new StampSampler(survey, stamps, directory.owners(), admin, lookUp);
+    BiConsumer<Copy, StateStore> flush =
+        guarantee == Guarantee.EXACTLY_ONCE ? (_, _) -> {} : new StoreFlusher(folders)::request;
+    sampler = new StampSampler(survey, stamps, directory.owners(), admin, lookUp, flush);
     setAside = new SetAsideCopies(root);
     folders.sweep();
   }
@@ -97,22 +114,23 @@ public final class LocalCopies {
   }
 
   /**
-   * Compares the topic ids of a task's changelogs with its stamps. If one has changed, the copy is
+   * Compares the topic ids of a copy's changelogs with its stamps. If one has changed, the copy is
    * set aside, and condemned unless it must be kept.
    *
    * @return whether an id has changed
    */
-  boolean rejectIfRecreated(TaskId task, Map<TopicPartition, Changelog> changelogs, Flush flush) {
+  boolean rejectIfRecreated(Map<TopicPartition, Changelog> changelogs, Flush flush) {
     for (Map.Entry<TopicPartition, Changelog> entry : changelogs.entrySet()) {
       TopicPartition partition = entry.getKey();
       CopyStamp stamp = stamps.read(partition);
-      if (stamp != null && stamp.isOfAnotherTopic(entry.getValue())) {
+      if (stamp != null && stamp.isOfAnotherTopic(entry.getValue().topicId)) {
         // A copy that is kept is set aside too, because Kafka wipes it if its offset is invalid.
         String failure = trySetAside(partition, stamp.topicId(), flush);
-        String obstacle = failure == null ? findObstacle(task, changelogs) : failure;
-        conclude(task, "topic " + partition.topic() + " was deleted and created again", obstacle);
+        Copy copy = survey.copyOf(partition);
+        String obstacle = failure == null ? findObstacle(copy, changelogs) : failure;
+        conclude(copy, "topic " + partition.topic() + " was deleted and created again", obstacle);
         if (failure == null && obstacle != null) {
-          trust(task);
+          trust(copy);
         }
         return true;
       }
@@ -134,7 +152,7 @@ public final class LocalCopies {
   void saveAndTrust(TopicPartition partition, long offset, Flush flush) {
     if (stamps.read(partition) != null) {
       save(partition, offset, flush);
-      trust(survey.taskOf(partition));
+      trust(survey.copyOf(partition));
     }
   }
 
@@ -155,7 +173,8 @@ public final class LocalCopies {
       flush.run();
       LOG.warn(
           "The local copy in {} may be the only state that is left of {}. It is set aside in {}"
-              + " for {} days, and you can delete it sooner.",
+              + " for up to {} days, and you can delete it sooner. Only the first and the latest"
+              + " copy of a directory are kept.",
           directory,
           partition.topic(),
           setAside.save(directory, label),
@@ -167,44 +186,41 @@ public final class LocalCopies {
   }
 
   /** Replaces the stamps of a copy that goes on with its changelogs as they are now. */
-  private void trust(TaskId task) {
-    Set<TopicPartition> stamped = stamps.list(task);
-    stamps.delete(task);
-    if (!task.equals(StoreSurvey.GLOBAL)) {
-      stamped.forEach(sampler::opened);
-    }
+  private void trust(Copy copy) {
+    Set<TopicPartition> stamped = stamps.list(copy);
+    stamps.delete(copy);
+    stamped.forEach(sampler::sampleAgain);
   }
 
-  /** Condemns a task's copy, unless it must be kept. */
+  /** Condemns a changelog's copy, unless it must be kept. */
   void rejectGap(TopicPartition partition, long offset, Map<TopicPartition, Changelog> changelogs) {
-    TaskId task = survey.taskOf(partition);
+    Copy copy = survey.copyOf(partition);
     String cause =
         String.format(
             "offset %d of %s, which it has yet to read, is missing and may be older than"
                 + " delete.retention.ms (%d), so compaction may have removed a deletion",
             offset, partition, changelogs.get(partition).deleteRetentionMs);
-    conclude(task, cause, findObstacle(task, changelogs));
+    conclude(copy, cause, findObstacle(copy, changelogs));
   }
 
-  private void conclude(TaskId task, String cause, String obstacle) {
-    Path directory = CopyFolders.directoryOf(root, task);
+  private void conclude(Copy copy, String cause, String obstacle) {
     if (obstacle == null) {
-      LOG.warn("The local copy in {} is discarded and restored, because {}.", directory, cause);
-      folders.condemn(task);
+      LOG.warn("{} is discarded and restored, because {}.", copy.describe(root), cause);
+      folders.condemn(copy);
     } else {
       LOG.warn(
-          "The local copy in {} may be stale, but is kept, because {}. It may have rows that were"
-              + " deleted, or lack others: {}. To restore it anyway, stop the instance and delete"
-              + " that directory.",
-          directory,
+          "{} may be stale, but is kept, because {}. It may have rows that were deleted, or lack"
+              + " others: {}. To restore it anyway, stop the instance and delete that directory.",
+          copy.describe(root),
           obstacle,
           cause);
     }
   }
 
-  /** Returns why a restoration would not bring back all stores of a directory, or null. */
-  private String findObstacle(TaskId task, Map<TopicPartition, Changelog> changelogs) {
-    for (Store store : survey.persistentStoresOf(task)) {
+  /** Returns why a restoration would not bring back all stores of a copy, or null. */
+  private String findObstacle(Copy copy, Map<TopicPartition, Changelog> changelogs) {
+    List<Store> stores = survey.persistentStoresOf(copy.task());
+    for (Store store : stores.stream().filter(copy::contains).toList()) {
       if (store.isCustom) {
         return "its store \"" + store.name + "\" is none of Kafka's";
       }

@@ -125,7 +125,8 @@ public final class RestoreGuard implements FetchListener {
       reading.begin(check, offsetOfCopy.applyAsLong(partition), System.currentTimeMillis());
       readings.put(partition, reading);
       releasedAtNanos.remove(partition);
-      copies.sampler.opened(partition);
+      String storeName = copies.survey.storeOf(partition.topic()).name;
+      copies.sampler.opened(partition, openStore.apply(partition, storeName));
     }
   }
 
@@ -285,7 +286,7 @@ public final class RestoreGuard implements FetchListener {
     if (changelogs == null) {
       // The stamps stay, so that the next check compares the topic ids.
       copies.save(partition, offset, flush);
-    } else if (!copies.rejectIfRecreated(task, changelogs, flush)
+    } else if (!copies.rejectIfRecreated(changelogs, flush)
         && offset >= changelogs.get(partition).startOffset) {
       copies.saveAndTrust(partition, offset, flush);
     }
@@ -293,7 +294,9 @@ public final class RestoreGuard implements FetchListener {
 
   private void flush(TopicPartition partition) throws IOException {
     for (Store store : copies.survey.persistentStoresOf(copies.survey.taskOf(partition))) {
-      new StoreLayers(openStore.apply(partition, store.name)).flush();
+      for (Database each : new StoreLayers(openStore.apply(partition, store.name)).databases()) {
+        each.flush();
+      }
     }
   }
 
@@ -305,8 +308,7 @@ public final class RestoreGuard implements FetchListener {
     Map<TopicPartition, Changelog> changelogs = check.lookup.join();
     if (!check.hasComparedIds && !isCondemned(partition)) {
       check.hasComparedIds = true;
-      TaskId task = copies.survey.taskOf(partition);
-      check.isConcluded = copies.rejectIfRecreated(task, changelogs, () -> flush(partition));
+      check.isConcluded = copies.rejectIfRecreated(changelogs, () -> flush(partition));
     }
     CopyStamp stamp = copies.stamps.read(partition);
     if (stamp == null) {

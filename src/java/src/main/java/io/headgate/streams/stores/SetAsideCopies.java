@@ -8,8 +8,11 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
+import java.util.Comparator;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.apache.kafka.common.utils.Utils;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,6 +29,7 @@ final class SetAsideCopies {
 
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
   private static final int ATTEMPTS_MAX = 20;
+  private static final String PARTIAL_SUFFIX = ".partial";
 
   private final Path folder;
 
@@ -35,11 +39,11 @@ final class SetAsideCopies {
 
   /**
    * Returns the place of the saved directory. The label tells it from other copies of that
-   * directory, so that none replaces it.
+   * directory, so that none replaces it. Of each directory, only the first copy and this one stay.
    */
   synchronized Path save(Path directory, String label) throws IOException {
     Path target = folder.resolve(directory.getFileName() + "-" + label);
-    Path partial = target.resolveSibling(target.getFileName() + ".partial");
+    Path partial = target.resolveSibling(target.getFileName() + PARTIAL_SUFFIX);
     Files.createDirectories(folder);
     try {
       for (int attempt = 0; !Files.exists(target); attempt++) {
@@ -52,6 +56,7 @@ final class SetAsideCopies {
         if (manifests.equals(manifestSizes(directory))) {
           Files.setLastModifiedTime(partial, FileTime.fromMillis(System.currentTimeMillis()));
           Files.move(partial, target, StandardCopyOption.ATOMIC_MOVE);
+          deleteBetweenFirstAnd(target, directory.getFileName() + "-");
         }
       }
       return target;
@@ -60,19 +65,43 @@ final class SetAsideCopies {
     }
   }
 
+  /**
+   * The first copy stays, because it may be the only one from before an accident and its resets.
+   */
+  private void deleteBetweenFirstAnd(Path latest, String prefix) {
+    List<Path> others =
+        CopyFolders.list(folder).stream()
+            .filter(
+                copy -> !copy.equals(latest) && copy.getFileName().toString().startsWith(prefix))
+            .toList();
+    Optional<Path> first =
+        others.stream()
+            .filter(copy -> !copy.toString().endsWith(PARTIAL_SUFFIX))
+            .min(Comparator.comparingLong(copy -> copy.toFile().lastModified()));
+    others.stream()
+        .filter(copy -> !first.equals(Optional.of(copy)))
+        .forEach(copy -> delete(copy, "between two other copies of its directory"));
+  }
+
   synchronized void deleteExpired(long nowMs) {
     for (Path copy : CopyFolders.list(folder)) {
-      try {
-        if (nowMs - Files.getLastModifiedTime(copy).toMillis() > LIFETIME.toMillis()) {
-          Utils.delete(copy.toFile());
-          LOG.info("Deleted {}, which was set aside over {} days ago.", copy, LIFETIME.toDays());
-        }
-      } catch (IOException e) {
-        LOG.warn("Cannot delete {}, which was set aside. Delete it by hand.", copy, e);
+      // The time is 0 if it cannot be read.
+      long savedAtMs = copy.toFile().lastModified();
+      if (savedAtMs != 0 && nowMs - savedAtMs > LIFETIME.toMillis()) {
+        delete(copy, "over " + LIFETIME.toDays() + " days ago");
       }
     }
     // This fails unless the folder is empty. KafkaStreams.cleanUp() would warn of an empty one.
     folder.toFile().delete();
+  }
+
+  private static void delete(Path copy, String when) {
+    try {
+      Utils.delete(copy.toFile());
+      LOG.info("Deleted {}, which was set aside {}.", copy, when);
+    } catch (IOException e) {
+      LOG.warn("Cannot delete {}, which was set aside. Delete it by hand.", copy, e);
+    }
   }
 
   private static void snapshot(Path source, Path target) throws IOException {

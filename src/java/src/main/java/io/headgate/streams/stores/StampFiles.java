@@ -65,8 +65,9 @@ final class StampFiles {
     }
   }
 
-  /** Returns the partitions of the current changelogs that have a stamp in a task's directory. */
-  Set<TopicPartition> list(TaskId task) {
+  /** Returns the partitions of the current changelogs that have a stamp in a copy. */
+  Set<TopicPartition> list(Copy copy) {
+    TaskId task = copy.task();
     Set<TopicPartition> partitions = new HashSet<>();
     for (Path file : CopyFolders.list(CopyFolders.directoryOf(root, task).resolve(FOLDER))) {
       Matcher name = FILE_NAME.matcher(file.getFileName().toString());
@@ -75,12 +76,13 @@ final class StampFiles {
       }
     }
     partitions.removeIf(partition -> !survey.taskOf(partition).equals(task));
+    partitions.removeIf(partition -> !copy.contains(survey.storeOf(partition.topic())));
     return partitions;
   }
 
-  /** Deletes the stamps of a task, whose copy is then trusted. */
-  synchronized void delete(TaskId task) {
-    for (TopicPartition partition : list(task)) {
+  /** Deletes the stamps of a copy, which is then trusted. */
+  synchronized void delete(Copy copy) {
+    for (TopicPartition partition : list(copy)) {
       try {
         Files.delete(fileOf(partition));
       } catch (IOException e) {

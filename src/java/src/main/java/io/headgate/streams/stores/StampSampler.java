@@ -6,15 +6,19 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.TopicDescription;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.TaskId;
 
 /**
- * Stamps the open copies, and adds samples to their stamps. It never waits for the brokers.
+ * Stamps the open copies, and adds samples to their stamps. It never waits for the brokers. Each
+ * sample but the first also has its store flushed, so that a kill leaves a copy that a sample
+ * covers.
  *
  * <p>A task's stamps are written by the stream thread that has locked the task. Only that thread
  * can wipe the task's directory, and a file that appeared meanwhile would make the wipe fail.
@@ -28,9 +32,21 @@ final class StampSampler {
 
   private static final long INTERVAL_WITHOUT_USE_MS = 60_000;
 
+  /**
+   * The second sample comes early, or an instance that is killed every few hours would never flush.
+   * The first has no flush, which would lengthen a handover.
+   */
+  private static final long FIRST_INTERVAL_MAX_MS = 60_000;
+
   private static final class Schedule {
+    final StateStore store;
+    boolean hasSample;
     long dueAtMs;
     CompletableFuture<Changelog> lookup;
+
+    Schedule(StateStore store) {
+      this.store = store;
+    }
   }
 
   private final StoreSurvey survey;
@@ -38,6 +54,7 @@ final class StampSampler {
   private final Map<TaskId, Thread> owners;
   private final Admin admin;
   private final Function<Set<TopicPartition>, ChangelogLookup> lookUp;
+  private final BiConsumer<Copy, StateStore> flush;
   private final Map<TopicPartition, Schedule> schedules = new ConcurrentHashMap<>();
   private final ThreadLocal<Long> tickedAtMs = ThreadLocal.withInitial(() -> 0L);
 
@@ -51,12 +68,14 @@ final class StampSampler {
       StampFiles stamps,
       Map<TaskId, Thread> owners,
       Admin admin,
-      Function<Set<TopicPartition>, ChangelogLookup> lookUp) {
+      Function<Set<TopicPartition>, ChangelogLookup> lookUp,
+      BiConsumer<Copy, StateStore> flush) {
     this.survey = survey;
     this.stamps = stamps;
     this.owners = owners;
     this.admin = admin;
     this.lookUp = lookUp;
+    this.flush = flush;
     globalTopics =
         survey.changelogsOf(StoreSurvey.GLOBAL).stream()
             .map(TopicPartition::topic)
@@ -64,8 +83,13 @@ final class StampSampler {
   }
 
   /** Samples a changelog at once, and then for as long as its copy stays open. */
-  void opened(TopicPartition partition) {
-    schedules.put(partition, new Schedule());
+  void opened(TopicPartition partition, StateStore store) {
+    schedules.put(partition, new Schedule(store));
+  }
+
+  /** Samples a changelog at once, if its copy is open. */
+  void sampleAgain(TopicPartition partition) {
+    schedules.computeIfPresent(partition, (_, former) -> new Schedule(former.store));
   }
 
   void poll(long nowMs) {
@@ -105,6 +129,13 @@ final class StampSampler {
         stamps.addSample(partition, changelog);
         long intervalMs = CopyStamp.sampleIntervalMs(changelog.deleteRetentionMs);
         delayMs = intervalMs < INTERVAL_MIN_MS ? INTERVAL_WITHOUT_USE_MS : intervalMs;
+        Store store = survey.storeOf(partition.topic());
+        if (!schedule.hasSample) {
+          schedule.hasSample = true;
+          delayMs = Math.min(delayMs, FIRST_INTERVAL_MAX_MS);
+        } else if (changelog.mayLoseTombstones() && !store.isCustom) {
+          flush.accept(new Copy(survey.taskOf(partition), store.name), schedule.store);
+        }
       }
       schedule.lookup = null;
       schedule.dueAtMs = nowMs + delayMs;
@@ -124,7 +155,10 @@ final class StampSampler {
   }
 
   private boolean openGlobal(TopicDescription topic) {
-    topic.partitions().forEach(info -> opened(new TopicPartition(topic.name(), info.partition())));
+    StateStore store = survey.globalStore(survey.storeOf(topic.name()).name);
+    topic
+        .partitions()
+        .forEach(info -> opened(new TopicPartition(topic.name(), info.partition()), store));
     return globalTopics.remove(topic.name());
   }
 }

@@ -1,6 +1,5 @@
 package io.headgate.streams.stores;
 
-import java.io.IOException;
 import java.lang.reflect.Field;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -11,8 +10,6 @@ import java.util.Set;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.processor.StateStore;
-import org.rocksdb.RocksDB;
-import org.rocksdb.RocksDBException;
 
 /**
  * Looks through the layers, adapters and segments in which Kafka wraps a store. Each has the next
@@ -25,6 +22,8 @@ final class StoreLayers {
   /** A versioned store's layers also refer back, so each is visited once. */
   private final Set<Object> layers = Collections.newSetFromMap(new IdentityHashMap<>());
 
+  private final List<Database> databases = new ArrayList<>();
+
   StoreLayers(StateStore store) {
     visit(store);
   }
@@ -33,15 +32,9 @@ final class StoreLayers {
     return layers.stream().allMatch(StoreLayers::isKafkas);
   }
 
-  /** Writes the rows that RocksDB has only in memory, which Kafka leaves until the store closes. */
-  void flush() throws IOException {
-    for (Object layer : layers) {
-      for (Object value : isKafkas(layer) ? fieldValues(layer) : List.of()) {
-        if (value != null && value.getClass().getName().equals("org.rocksdb.RocksDB")) {
-          Database.flush(value);
-        }
-      }
-    }
+  /** Returns the RocksDB databases of an initialized store. Segments are in ascending order. */
+  List<Database> databases() {
+    return databases;
   }
 
   private void visit(Object layer) {
@@ -53,8 +46,14 @@ final class StoreLayers {
         visit(value);
       } else if (value instanceof Map<?, ?> segments && isSegments(layer)) {
         segments.values().stream().filter(StateStore.class::isInstance).forEach(this::visit);
+      } else if (isDatabase(value) && layer instanceof StateStore owner) {
+        databases.add(new Database(owner, value));
       }
     }
+  }
+
+  private static boolean isDatabase(Object object) {
+    return object != null && object.getClass().getName().equals("org.rocksdb.RocksDB");
   }
 
   private static boolean isKafkas(Object object) {
@@ -77,17 +76,5 @@ final class StoreLayers {
       }
     }
     return values;
-  }
-
-  /** A class of its own, because an application without RocksDB stores may lack that library. */
-  private static final class Database {
-    static void flush(Object database) throws IOException {
-      try {
-        // Unlike flush(), this call covers every column family.
-        ((RocksDB) database).getLiveFiles(true);
-      } catch (RocksDBException e) {
-        throw new IOException(e.getMessage(), e);
-      }
-    }
   }
 }

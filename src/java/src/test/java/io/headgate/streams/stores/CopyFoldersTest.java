@@ -14,11 +14,13 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.streams.Topology;
 import org.apache.kafka.streams.processor.TaskId;
 import org.apache.kafka.streams.processor.api.Processor;
 import org.apache.kafka.streams.processor.api.Record;
 import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.internals.OffsetCheckpoint;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -79,7 +81,7 @@ final class CopyFoldersTest {
   @Test
   void deletesOnlyTheLoggedStoresOfTheTask() throws IOException {
     CopyFolders folders = start();
-    folders.condemn(TASK);
+    folders.condemn(Copy.whole(TASK));
     folders.sweep();
     assertEquals(union(OTHERS, Set.of()), files());
     assertFalse(folders.isCondemned(TASK));
@@ -89,7 +91,7 @@ final class CopyFoldersTest {
   void waitsUntilKafkaHasClosedTheTask() throws IOException {
     owners.put(TASK, Thread.currentThread());
     CopyFolders folders = start();
-    folders.condemn(TASK);
+    folders.condemn(Copy.whole(TASK));
     folders.sweep();
     assertTrue(files().containsAll(LOGGED));
     assertTrue(folders.isCondemned(TASK));
@@ -97,10 +99,24 @@ final class CopyFoldersTest {
 
   @Test
   void finishesTheDeletionOfAKilledRun() throws IOException {
-    start().condemn(TASK);
+    start().condemn(Copy.whole(TASK));
     Files.delete(root.resolve("0_1/.headgate/app-a-changelog-1"));
     start().sweep();
     assertEquals(union(OTHERS, Set.of()), files());
+  }
+
+  @Test
+  void deletesOneMarkedStoreAndOnlyItsOffset() throws IOException {
+    TopicPartition other = new TopicPartition("app-a.b.c-changelog", 1);
+    OffsetCheckpoint checkpoint = new OffsetCheckpoint(root.resolve("0_1/.checkpoint").toFile());
+    checkpoint.write(Map.of(new TopicPartition("app-a-changelog", 1), 5L, other, 7L));
+    Set<String> expected = files();
+    expected.removeAll(
+        Set.of("0_1/.headgate/app-a-changelog-1", "0_1/rocksdb/a/CURRENT", "0_1/a.position"));
+    start().mark(new Copy(TASK, "a"));
+    start().sweep();
+    assertEquals(expected, files());
+    assertEquals(Map.of(other, 7L), checkpoint.read());
   }
 
   @Test

@@ -43,10 +43,10 @@ final class CopyStampTest {
 
   @Test
   void takesOnlyTwoKnownIdsThatDifferForAChange() {
-    assertTrue(stamp.isOfAnotherTopic(changelog(0, "new", 0)));
-    assertFalse(stamp.isOfAnotherTopic(changelog(0, null, 0)));
+    assertTrue(stamp.isOfAnotherTopic("new"));
+    assertFalse(stamp.isOfAnotherTopic(null));
     CopyStamp unknown = CopyStamp.first(changelog(0, null, 0));
-    assertFalse(unknown.isOfAnotherTopic(changelog(0, "id", 0)));
+    assertFalse(unknown.isOfAnotherTopic("id"));
     unknown.add(changelog(1, "id", 0));
     assertEquals("id", unknown.topicId());
   }
@@ -97,9 +97,15 @@ final class CopyStampTest {
     assertNull(CopyStamp.parse("   "));
   }
 
+  @Test
+  void coversEveryOffsetOfATopicThatNeverRemovesTombstones() {
+    assertTrue(stamp.covers(0, withConfigs("compact", -1), Long.MAX_VALUE));
+    assertFalse(stamp.covers(0, withConfigs("compact", 0), Long.MAX_VALUE));
+  }
+
   private static Changelog withConfigs(String policy, long retentionMs) {
     Map<String, String> configs =
         Map.of("cleanup.policy", policy, "delete.retention.ms", String.valueOf(retentionMs));
-    return new Changelog(0, "id", 0, 1_000_000, Long.MAX_VALUE, configs);
+    return new Changelog(0, "id", 0, 1_000_000, Long.MAX_VALUE, configs, false);
   }
 }

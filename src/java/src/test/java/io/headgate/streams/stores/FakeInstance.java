@@ -82,7 +82,9 @@ final class FakeInstance {
             directory,
             admin,
             "app",
-            isExactlyOnce,
+            isExactlyOnce
+                ? LocalCopies.Guarantee.EXACTLY_ONCE
+                : LocalCopies.Guarantee.AT_LEAST_ONCE,
             movable::contains);
   }
 

@@ -16,7 +16,7 @@ final class Fixtures {
   /** A compacted changelog that keeps its tombstones for a day. */
   static Changelog changelog(long atMs, String topicId, long endOffset) {
     return new Changelog(
-        atMs, topicId, 0, endOffset, Long.MAX_VALUE, Map.of("cleanup.policy", "compact"));
+        atMs, topicId, 0, endOffset, Long.MAX_VALUE, Map.of("cleanup.policy", "compact"), false);
   }
 
   /** Surveys a topology of the application "app". */

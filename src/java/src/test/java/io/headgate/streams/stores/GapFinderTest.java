@@ -43,14 +43,16 @@ final class GapFinderTest {
   @Test
   void passesTheLastOffsetOfTheLogAndTheInputThatIsNotCommitted() {
     assertEquals(GapFinder.NONE, continuing(changelog(0, "id", 101)).find(records(), 101, LATE_MS));
-    Changelog input = new Changelog(0, "id", 0, 900, 100, Map.of("cleanup.policy", "compact"));
+    Changelog input =
+        new Changelog(0, "id", 0, 900, 100, Map.of("cleanup.policy", "compact"), false);
     assertEquals(GapFinder.NONE, continuing(input).find(records(800), 801, LATE_MS));
   }
 
   /** The application stopped after offset 99 and its marker, and its input was compacted since. */
   @Test
   void passesAGapThatReachesTheCommittedOffsetOfAnInputWithFurtherRecords() {
-    Changelog input = new Changelog(0, "id", 0, 900, 101, Map.of("cleanup.policy", "compact"));
+    Changelog input =
+        new Changelog(0, "id", 0, 900, 101, Map.of("cleanup.policy", "compact"), false);
     assertEquals(GapFinder.NONE, continuing(input).find(records(800), 801, LATE_MS));
     assertEquals(GapFinder.NONE, continuing(input).find(records(101), 102, LATE_MS));
     assertEquals(GapFinder.NONE, continuing(input).find(records(), 800, LATE_MS));
@@ -58,9 +60,11 @@ final class GapFinderTest {
 
   @Test
   void findsAnyOtherGapInAnInput() {
-    Changelog lagging = new Changelog(0, "id", 0, 900, 500, Map.of("cleanup.policy", "compact"));
+    Changelog lagging =
+        new Changelog(0, "id", 0, 900, 500, Map.of("cleanup.policy", "compact"), false);
     assertEquals(101, continuing(lagging).find(records(100, 499, 800), 801, LATE_MS));
-    Changelog read = new Changelog(0, "id", 0, 900, 900, Map.of("cleanup.policy", "compact"));
+    Changelog read =
+        new Changelog(0, "id", 0, 900, 900, Map.of("cleanup.policy", "compact"), false);
     assertEquals(100, continuing(read).find(records(), 900, LATE_MS));
   }
 

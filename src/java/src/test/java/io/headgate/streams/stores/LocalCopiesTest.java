@@ -49,7 +49,7 @@ class LocalCopiesTest {
   }
 
   private boolean rejectIfRecreated() {
-    return instance.copies.rejectIfRecreated(TASK, lookUp(), () -> {});
+    return instance.copies.rejectIfRecreated(lookUp(), () -> {});
   }
 
   private List<String> storesLeftAfterGap() {
@@ -107,10 +107,13 @@ class LocalCopiesTest {
   }
 
   @Test
-  void keepsATableWhosePolicyIsNeitherReadableNorDeclared() throws Exception {
+  void letsTheStartOfTheLogDecideIfThePolicyIsNeitherReadableNorDeclared() throws Exception {
     open(false, store("rows"));
     instance.failures.put("describeConfigs", new TopicAuthorizationException("Denied"));
+    instance.startOffset = 1;
     assertEquals(List.of("rows"), storesLeftAfterGap());
+    instance.startOffset = 0;
+    assertEquals(List.of(), storesLeftAfterGap());
   }
 
   @Test

@@ -47,11 +47,11 @@ final class RecordedStateDirectoryTest {
   @Test
   void readsTheTopicIdOfEachStamp() throws Exception {
     StampFiles stamps = start().copies.stamps;
-    assertEquals(Set.of(changelogOf("rows", 1)), stamps.list(new TaskId(0, 1)));
+    assertEquals(Set.of(changelogOf("rows", 1)), stamps.list(Copy.whole(new TaskId(0, 1))));
     assertEquals(FORMER_ID.toString(), stamps.read(changelogOf("rows", 1)).topicId());
     Changelog recreated = changelog(STAMPED_AT_MS, LATER_ID.toString(), 300);
-    assertTrue(stamps.read(changelogOf("rows", 1)).isOfAnotherTopic(recreated));
-    assertFalse(stamps.read(changelogOf("rows", 2)).isOfAnotherTopic(recreated));
+    assertTrue(stamps.read(changelogOf("rows", 1)).isOfAnotherTopic(recreated.topicId));
+    assertFalse(stamps.read(changelogOf("rows", 2)).isOfAnotherTopic(recreated.topicId));
   }
 
   @Test

@@ -320,9 +320,11 @@ class RestoreGuardTest {
         WriteOptions withoutLog = new WriteOptions().setDisableWAL(true)) {
       db.put(withoutLog, new byte[] {1}, new byte[] {7});
       openStore = Stores.persistentKeyValueStore("rows").get();
-      Field field = openStore.getClass().getDeclaredField("db");
-      field.setAccessible(true);
-      field.set(openStore, db);
+      for (var entry : Map.of("db", db, "open", true).entrySet()) {
+        Field field = openStore.getClass().getDeclaredField(entry.getKey());
+        field.setAccessible(true);
+        field.set(openStore, entry.getValue());
+      }
       instance.topicId = LATER_ID;
       consumer.setPollException(new OffsetOutOfRangeException(Map.of(ROWS, STAMPED_END)));
       assertRejects(ROWS);

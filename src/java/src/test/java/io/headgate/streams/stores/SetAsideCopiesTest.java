@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
+import java.util.Set;
 import org.apache.kafka.common.utils.Utils;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -49,6 +50,20 @@ final class SetAsideCopiesTest {
     Path second = copies.save(task("second"), "id2");
     assertEquals("first", Files.readString(first.resolve("rows")));
     assertEquals("second", Files.readString(second.resolve("rows")));
+  }
+
+  @Test
+  void keepsOnlyTheFirstAndTheLatestCopyOfEachDirectory() throws Exception {
+    SetAsideCopies copies = new SetAsideCopies(root);
+    Path other = copies.save(Files.createDirectories(root.resolve("0_01")), "id");
+    Path unfinished = Files.createDirectory(other.resolveSibling("0_0-killed.partial"));
+    Files.setLastModifiedTime(unfinished, FileTime.fromMillis(1));
+    Path first = Files.setLastModifiedTime(copies.save(task("first"), "z"), FileTime.fromMillis(2));
+    copies.save(task("second"), "a");
+    copies.save(task("third"), "y");
+    Path latest = copies.save(task("latest"), "b");
+    assertEquals(Set.of(other, first, latest), Set.copyOf(CopyFolders.list(first.getParent())));
+    assertEquals("first", Files.readString(first.resolve("rows")));
   }
 
   @Test
