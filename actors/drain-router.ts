@@ -1,4 +1,3 @@
-import { dependsOnDescription } from '../machines/drain/described-stores.ts';
 import {
   decideDrain,
   decideUndrain,
@@ -19,7 +18,7 @@ const STEPS_PER_TURN = 25;
 /** Implements {@link DrainCoordinator} with decisions in the group's shard. */
 export class DrainRouter implements DrainCoordinator {
   readonly #groups: Groups;
-  readonly #options: Pick<RouterOptions, 'behaviour' | 'settings' | 'clock' | 'describedStores'>;
+  readonly #options: Pick<RouterOptions, 'behaviour' | 'settings' | 'clock'>;
 
   constructor(groups: Groups, options: RouterOptions) {
     this.#groups = groups;
@@ -27,13 +26,7 @@ export class DrainRouter implements DrainCoordinator {
   }
 
   start(request: DrainRequest): Promise<DrainOutcome> {
-    const { describedStores: read } = this.#options;
-    const group = this.#groups.view(request.groupId)?.group;
-    if (read === undefined || group === undefined || !dependsOnDescription(group))
-      return this.#decide(request, decideDrain);
-    return read(request.groupId).then((describedStores) =>
-      this.#decide({ ...request, describedStores }, decideDrain),
-    );
+    return this.#decide(request, decideDrain);
   }
 
   undo(request: DrainRequest): Promise<DrainOutcome> {

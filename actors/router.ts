@@ -22,7 +22,6 @@ import { requireGroup } from '../machines/membership/find-member.ts';
 import { isNewKindOfCommit } from '../machines/membership/late-writes.ts';
 import { decideConvertToClassic } from '../machines/migration/convert-to-classic.ts';
 import type { GroupProblem } from '../machines/model/assignment.ts';
-import type { DescribedStores } from '../machines/model/described-stores.ts';
 import { ApiError, type ErrorName } from '../machines/model/errors.ts';
 import type { Group, GroupEntry, GroupState } from '../machines/model/group.ts';
 import { byCodeUnits, shardOf } from '../machines/model/ids.ts';
@@ -70,8 +69,6 @@ export type RouterOptions = Pick<
 > & {
   /** Called when a commit has been stored, or has passed validation in a gateway. */
   readonly onCommit?: (groupId: string, memberId: string) => void;
-  /** Resolves to undefined without a current topology description, and never rejects. */
-  readonly describedStores?: (groupId: string) => Promise<DescribedStores | undefined>;
 };
 
 /** Implements {@link GroupCoordinator} by sending each request to the shard that owns its group. */

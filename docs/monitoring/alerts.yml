@@ -252,7 +252,7 @@ groups:
           description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
       - alert: HeadgateApplicationAtRisk
-        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|failingInstance"})
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|failingInstance|unmovableStore"})
         for: 10m
         labels:
           severity: warning

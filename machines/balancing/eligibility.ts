@@ -6,11 +6,7 @@ import type { Group } from '../model/group.ts';
 import { isConnected, presenceOf } from '../model/presence.ts';
 import type { GroupTransientState } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
-import {
-  describeUnmovableStores,
-  forbidsWarmups,
-  unmovableStores,
-} from '../state/reported-stores.ts';
+import { describeUnmovableStores, unmovableStores } from '../state/reported-stores.ts';
 
 type Snapshot = { readonly group: Group; readonly transient: GroupTransientState };
 
@@ -26,8 +22,7 @@ export function findObstacle(
 ): Obstacle | undefined {
   if (!behaviour.warmups)
     return { text: 'the kafka profile has no warm-ups', remedy: 'Set protocol.profile to kip.' };
-  const { unlogged, custom } = unmovableStores(group, settings);
-  const stores = { unlogged, custom: forbidsWarmups(group, settings) ? custom : [] };
+  const stores = unmovableStores(group, settings);
   const unmovable = describeUnmovableStores(group.groupId, stores, settings);
   if (unmovable !== undefined) {
     const remedy = `If the stores can be moved, list them with: ${unmovable.command}`;

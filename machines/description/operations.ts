@@ -5,11 +5,13 @@
 
 import type { DescriptionEvent } from '../charts/description-machine.ts';
 import { canDeleteGroup } from '../charts/group-machine.ts';
+import type { UnloggedStores } from '../model/described-stores.ts';
 import { ApiError } from '../model/errors.ts';
 import type { GroupEntry } from '../model/group.ts';
 import type { Topology } from '../model/topology.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
+import { writeGroupMetadata } from '../state/group-metadata.ts';
 import { mayHaveDescription, sendDescriptionEvent } from './description-state.ts';
 import { renewAfterDeparture } from './solicit.ts';
 
@@ -38,6 +40,27 @@ export function validatePush(
       );
     }
     return topology;
+  });
+}
+
+/**
+ * Keeps what a pushed description shows about stores without a changelog. The group stores this
+ * itself, so that no heartbeat or drain depends on the plugin.
+ *
+ * @param topology The stores are dropped if the group has replaced this topology.
+ */
+export function recordUnloggedStores(
+  topology: Topology,
+  unloggedStores: readonly UnloggedStores[],
+): DescriptionCommand<void> {
+  return command((builder) => {
+    const { group, transient } = builder;
+    if (topology !== group.topology) return;
+    if (transient.pendingPush !== undefined)
+      builder.updateTransient({ pendingPush: { ...transient.pendingPush, isAnswered: true } });
+    if (JSON.stringify(unloggedStores) === JSON.stringify(group.unloggedStores)) return;
+    writeGroupMetadata(builder, { unloggedStores });
+    builder.validateGrowth('member');
   });
 }
 

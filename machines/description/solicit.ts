@@ -3,6 +3,7 @@
 import type { Member } from '../model/member.ts';
 import type { Client } from '../state/commands.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { writeGroupMetadata } from '../state/group-metadata.ts';
 import { descriptionState, sendDescriptionEvent } from './description-state.ts';
 
 const FIRST_VERSION_WITH_PUSH = 1;
@@ -22,6 +23,7 @@ export function solicitPush(builder: DecisionBuilder, member: Member, client: Cl
   if (topologyEpoch < 0 || topologyEpoch !== builder.group.topology?.epoch) return false;
   invalidateIfNotRenewed(builder);
   if (client.apiVersion < FIRST_VERSION_WITH_PUSH) return false;
+  renewIfStoresUnknown(builder);
   if (nowMs < (builder.transient.pendingPush?.solicitAtMs ?? nowMs)) return false;
   return sendDescriptionEvent(builder, 'HEARTBEAT');
 }
@@ -59,19 +61,34 @@ export function renewAfterDeparture(builder: DecisionBuilder, memberId: string):
   builder.updateTransient({ pendingPush: { attempts: 0, solicitAtMs } });
 }
 
+/** A release that does not keep `Group.unloggedStores` may have stored the description, or dropped that field. */
+function renewIfStoresUnknown(builder: DecisionBuilder): void {
+  const { group, transient, context } = builder;
+  if (group.unloggedStores !== undefined || transient.pendingPush !== undefined) return;
+  if (context.behaviour.topologyUpdates && descriptionState(group) === 'stored')
+    builder.updateTransient({ pendingPush: { attempts: 0, solicitAtMs: 0 } });
+}
+
 /**
  * Invalidates a stored description that the members do not replace, because they are too old to push
  * or have pushing disabled. A heartbeat starts the timeout, so an empty group keeps its description.
+ *
+ * The group forgets its stores without a changelog at the same time. It keeps them until then even if
+ * its topology has changed, because the first assignment of the new topology precedes the push.
  */
 function invalidateIfNotRenewed(builder: DecisionBuilder): void {
-  const { pendingPush } = builder.transient;
-  if (pendingPush === undefined || descriptionState(builder.group) !== 'stored') return;
-  const { nowMs } = builder.context;
+  const { group, transient, context } = builder;
+  const { pendingPush } = transient;
+  if (pendingPush === undefined) return;
+  const isStored = descriptionState(group) === 'stored';
+  const hasOldStores = !pendingPush.isAnswered && (group.unloggedStores?.length ?? 0) > 0;
+  if (!isStored && !hasOldStores) return;
   if (pendingPush.invalidateAtMs === undefined) {
-    const invalidateAtMs = Math.max(nowMs, pendingPush.solicitAtMs) + RENEWAL_TIMEOUT_MS;
+    const invalidateAtMs = Math.max(context.nowMs, pendingPush.solicitAtMs) + RENEWAL_TIMEOUT_MS;
     builder.updateTransient({ pendingPush: { ...pendingPush, invalidateAtMs } });
-  } else if (nowMs >= pendingPush.invalidateAtMs) {
-    sendDescriptionEvent(builder, 'INVALIDATED');
+  } else if (context.nowMs >= pendingPush.invalidateAtMs) {
+    if (isStored) sendDescriptionEvent(builder, 'INVALIDATED');
+    if (hasOldStores) writeGroupMetadata(builder, { unloggedStores: undefined });
     builder.explain('The topology description may be outdated, and no member has sent a new one');
   }
 }

@@ -19,13 +19,8 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
-import {
-  describeUnmovableStores,
-  type UnmovableStoresText,
-  unmovableStores,
-} from '../state/reported-stores.ts';
+import { describeUnmovableStores, unmovableStores } from '../state/reported-stores.ts';
 import { describeMarkedLoss } from '../topology/lost-topics.ts';
-import { describeStaticLoss } from './described-stores.ts';
 import { unmarkProcesses } from './marks.ts';
 import { isStateful } from './progress.ts';
 import { areRemainingTasksProtected } from './remaining-tasks.ts';
@@ -59,7 +54,6 @@ export function decideDrain(
     const refusal =
       refuseIfUnsafe(builder) ??
       (added.length > 0 ? findRefusal(builder) : undefined) ??
-      refuseIfStaticLoss(builder, added.flatMap(membersOf), request) ??
       refuseIfShared(builder, added.map(membersOf)) ??
       (running.length > 0 ? refuseIfLast(builder, new Set([...marked, ...added])) : undefined);
     const { nowMs, coordinator, settings } = context;
@@ -147,13 +141,10 @@ export function refuseIfUnsafe(view: GroupView): DrainRefusal | undefined {
 
 function refuseIfUnmovable({ group, context }: GroupView): DrainRefusal | undefined {
   const { behaviour, settings } = context;
-  if (!behaviour.drains) return undefined;
+  if (!behaviour.drains || group.members.size === 0) return undefined;
   const text = describeUnmovableStores(group.groupId, unmovableStores(group, settings), settings);
-  return text && unmovableStoreRefusal(group.groupId, text);
-}
-
-function unmovableStoreRefusal(groupId: string, text: UnmovableStoresText): DrainRefusal {
-  const message = `Cannot drain a process of group "${groupId}": ${text.cause}. ${text.remedy}`;
+  if (text === undefined) return undefined;
+  const message = `Cannot drain a process of group "${group.groupId}": ${text.cause}. ${text.remedy}`;
   return { kind: 'refused', reason: 'unmovableStore', message };
 }
 
@@ -195,16 +186,6 @@ function findRefusal(builder: DecisionBuilder): DrainRefusal | undefined {
   if (clientIds.length === 0) return undefined;
   const text = `some clients report no task offsets, so the end of a warm-up cannot be detected (${truncateList(clientIds.sort())}). Upgrade them to Kafka Streams 4.4 or later`;
   return refuse(builder, 'noOffsets', text);
-}
-
-function refuseIfStaticLoss(
-  { group, context }: GroupView,
-  members: readonly Member[],
-  { describedStores }: DrainRequest,
-): DrainRefusal | undefined {
-  if (!members.some(({ instanceId }) => instanceId !== null)) return undefined;
-  const text = describeStaticLoss(group, describedStores, context.settings);
-  return text && unmovableStoreRefusal(group.groupId, text);
 }
 
 /** A drain of one instance would also drain the other. */

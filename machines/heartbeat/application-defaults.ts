@@ -18,7 +18,7 @@ import type { KeyValue } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { writeGroupMetadata } from '../state/group-metadata.ts';
 import { agreedProperties, describeUnreadableProperties } from '../state/reported-properties.ts';
-import { unmovableStores } from '../state/reported-stores.ts';
+import { forbidsReplicas } from '../state/reported-stores.ts';
 
 /**
  * Brings the group's defaults up to date with its members' reports. Every heartbeat does so, because
@@ -29,7 +29,7 @@ export function followReportedProperties(builder: DecisionBuilder): void {
   if (group.reportCounts.size === 0) return;
   // A standby would corrupt a shared database. The defaults are dropped, not merely suspended, so
   // that they do not return if the application stops using the library, which reports that store.
-  if (unmovableStores(group, context.settings).custom.length > 0) {
+  if (forbidsReplicas(group, context.settings)) {
     keepApplicationDefaults(builder, NO_APPLICATION_DEFAULTS, 'Instances may share a custom store');
     return;
   }

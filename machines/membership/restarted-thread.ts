@@ -49,7 +49,8 @@ export function recognizeRestart(
   // The join's own report counts, because its predecessor may have had an earlier library.
   const clientTags = request.clientTags ?? [];
   const reportCounts = updateReportCounts(group.reportCounts, undefined, { clientTags });
-  if (!hasUnloggedStore({ reportCounts }, context.settings)) return NO_RESTART;
+  const { unloggedStores } = group;
+  if (!hasUnloggedStore({ reportCounts, unloggedStores }, context.settings)) return NO_RESTART;
   const candidates = findCandidates(builder, { processId, clientId }, instanceId).filter(
     (member) => !hasAnswered(builder, member),
   );

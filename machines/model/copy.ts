@@ -41,6 +41,7 @@ export function copyGroup(group: Group, changes: Partial<Group>): Group {
     previousTopology: group.previousTopology,
     knownTopics: group.knownTopics,
     applicationDefaults: group.applicationDefaults,
+    unloggedStores: group.unloggedStores,
     members: group.members,
     staticMembers: group.staticMembers,
     processMembers: group.processMembers,

@@ -1,6 +1,5 @@
 /** The types of a drain, which moves all tasks off a process so that it can stop without a pause. */
 
-import type { DescribedStores } from './described-stores.ts';
 import type { Hold } from './handover.ts';
 import type { WarmupStatus } from './refinement.ts';
 import type { Role } from './tasks.ts';
@@ -46,8 +45,6 @@ export type DrainRequest = {
   readonly checksProtection?: boolean;
   /** Whether the process itself asks, and will stop whatever the result. */
   readonly isStopping?: boolean;
-  /** Added by the router, because a decision cannot read the topology description. */
-  readonly describedStores?: DescribedStores | undefined;
 };
 
 /** A request that was refused. It changed nothing, unless a stopping process was the last. */

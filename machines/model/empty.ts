@@ -39,6 +39,7 @@ export function newGroup(groupId: string): Group {
     previousTopology: undefined,
     knownTopics: NO_KNOWN_TOPICS,
     applicationDefaults: NO_APPLICATION_DEFAULTS,
+    unloggedStores: undefined,
     members: PersistentMap.empty(),
     staticMembers: PersistentMap.empty(),
     processMembers: PersistentMap.empty(),

@@ -75,6 +75,8 @@ export function storedGrowthBytes(
     after.group?.previousTopology,
   ];
   if (oldPrevious !== newPrevious) bytes += plainBytes(newPrevious) - plainBytes(oldPrevious);
+  if (before.group?.unloggedStores !== after.group?.unloggedStores)
+    bytes += unloggedStoresBytes(after) - unloggedStoresBytes(before);
   if (oldTopology !== newTopology || oldTasks !== newTasks) {
     bytes += newTasks * bytesPerTask(newTopology) - oldTasks * bytesPerTask(oldTopology);
   }
@@ -182,6 +184,10 @@ function topologyBytes(topology: Topology | undefined): number {
 
 function otherTopologiesBytes({ group }: GroupEntry): number {
   return group?.otherTopologies.reduce((sum, other) => sum + topologyBytes(other), 0) ?? 0;
+}
+
+function unloggedStoresBytes({ group }: GroupEntry): number {
+  return group?.unloggedStores?.reduce((sum, stores) => sum + plainBytes(stores), 0) ?? 0;
 }
 
 function knownTopicsBytes({ group }: GroupEntry): number {

@@ -1,5 +1,6 @@
 import type { PersistentMap } from '../lib/persistent-map.ts';
 import type { ApplicationDefaults } from './application-defaults.ts';
+import type { UnloggedStores } from './described-stores.ts';
 import type { DrainDeparture, DrainMark } from './drain.ts';
 import type { KnownTopics } from './known-topics.ts';
 import type { Member } from './member.ts';
@@ -43,6 +44,8 @@ export type Group = {
   readonly previousTopology: Topology | undefined;
   readonly knownTopics: KnownTopics;
   readonly applicationDefaults: ApplicationDefaults;
+  /** From the latest topology description that a member has sent. Undefined if there is none. */
+  readonly unloggedStores: readonly UnloggedStores[] | undefined;
   readonly members: PersistentMap<Member>;
   /** Instance id to member id. */
   readonly staticMembers: PersistentMap<string>;

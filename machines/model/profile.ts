@@ -23,7 +23,10 @@ export type Behaviour = {
   readonly delaysMembersWithTasks: boolean;
   /** Hold the heartbeats of members with tasks during an assignor run, so that they hear its result. */
   readonly holdsHeartbeatsDuringRun: boolean;
-  /** Remove a member early once its thread has joined again. */
+  /**
+   * Remove a member early once its thread has joined again. With a store without a changelog, also keep
+   * a member that leaves, so that its thread can inherit its tasks.
+   */
   readonly restartRemovesMember: boolean;
   /** Abort a crashed member's open transaction. Setting: `gateway.abort.transactions.enable`. */
   readonly abortsTransactions: boolean;

@@ -391,10 +391,16 @@ export type GroupTransientState = {
   /**
    * Set while the coordinator wants a member to send the topology description. It holds the number
    * of attempts so far and the earliest time at which to ask again. At `invalidateAtMs`, a stored
-   * description that has not been replaced stops being served.
+   * description that has not been replaced stops being served. `isAnswered` means that a member has
+   * sent a description since, although the plugin may have failed to store it.
    */
   readonly pendingPush:
-    | { readonly attempts: number; readonly solicitAtMs: number; readonly invalidateAtMs?: number }
+    | {
+        readonly attempts: number;
+        readonly solicitAtMs: number;
+        readonly invalidateAtMs?: number;
+        readonly isAnswered?: true;
+      }
     | undefined;
   /**
    * The sender and the wall-clock time of the latest push of a topology description whose outcome

@@ -109,6 +109,7 @@ function applyGroupMetadata(group: Group, { value }: GroupMetadataRecord): Group
     return copyGroup(group, {
       knownTopics: NO_KNOWN_TOPICS,
       applicationDefaults: NO_APPLICATION_DEFAULTS,
+      unloggedStores: undefined,
       ...value,
     });
   }

@@ -12,8 +12,9 @@ export function writeGroupMetadata(
   const {
     knownTopics = group.knownTopics,
     applicationDefaults = group.applicationDefaults,
+    unloggedStores,
     ...fields
-  } = changes;
+  } = { unloggedStores: group.unloggedStores, ...changes };
   const hasDefaults = !sameApplicationDefaults(applicationDefaults, NO_APPLICATION_DEFAULTS);
   builder.write({
     type: 'groupMetadata',
@@ -28,6 +29,7 @@ export function writeGroupMetadata(
       ...fields,
       ...(knownTopics !== NO_KNOWN_TOPICS && { knownTopics }),
       ...(hasDefaults && { applicationDefaults }),
+      ...(unloggedStores !== undefined && { unloggedStores }),
     },
   });
 }

@@ -1,4 +1,5 @@
 import type { ApplicationDefaults } from '../model/application-defaults.ts';
+import type { UnloggedStores } from '../model/described-stores.ts';
 import type { DrainMark } from '../model/drain.ts';
 import type { CommittedOffset } from '../model/group.ts';
 import type { KnownTopics } from '../model/known-topics.ts';
@@ -39,6 +40,8 @@ export type GroupMetadataRecord = {
     readonly knownTopics?: KnownTopics;
     /** Stored in the same way. */
     readonly applicationDefaults?: ApplicationDefaults;
+    /** Stored in the same way. */
+    readonly unloggedStores?: readonly UnloggedStores[] | undefined;
   } | null;
 };
 

@@ -4,7 +4,8 @@
  *
  * For example, a member with the tags `headgate.store.counts=unlogged` and
  * `headgate.store.cache=unlogged` reports two stores. If `streams.movable.stores` is `cache`, only
- * `counts` is unmovable. Any member's report counts for its group.
+ * `counts` is unmovable. Any member's report counts for its group. While no member reports its stores,
+ * those without a changelog in the topology description count as reported.
  */
 
 import { parseList } from '../config/group-config.ts';
@@ -31,17 +32,20 @@ export type Stores = {
   readonly unlogged: readonly string[];
   /** Logged stores that are none of Kafka's. Instances may share their contents. */
   readonly custom: readonly string[];
+  /** Some of `unlogged` have a changelog, but the topology description does not show which. */
+  readonly isAmbiguous?: true;
 };
 
 type Reporter = Pick<Member, 'clientTags'>;
 type Reports = Pick<Group, 'reportCounts'>;
+type Evidence = Pick<Group, 'reportCounts' | 'unloggedStores'>;
 type Movable = Pick<GroupSettings, 'movableStores'>;
 
 const NO_STORES: Stores = { unlogged: [], custom: [] };
 const NO_TAGS: readonly KeyValue[] = [];
 
-const cache = new WeakMap<Group['reportCounts'], Movable & { readonly stores: Stores }>();
-const withoutWarmups = new WeakMap<GroupSettings, GroupSettings>();
+const cache = new WeakMap<object, Movable & { readonly stores: Stores }>();
+const withoutReplicas = new WeakMap<GroupSettings, GroupSettings>();
 
 /** Whether a client tag belongs to the library's report, and not to the application. */
 export function isReportTag(tag: KeyValue): boolean {
@@ -71,39 +75,45 @@ export function reportedStores({ reportCounts }: Reports): Stores {
   return { unlogged: namesOf('unlogged'), custom: namesOf('custom') };
 }
 
-/** Returns the reported stores that are not listed as movable. The result is cached for heartbeats. */
-export function unmovableStores(group: Reports, settings: Movable): Stores {
-  const { reportCounts } = group;
-  if (reportCounts.size === 0) return NO_STORES;
-  const { movableStores } = settings;
-  const cached = cache.get(reportCounts);
+/** Returns the stores that are not listed as movable. The result is cached for heartbeats. */
+export function unmovableStores(group: Evidence, { movableStores }: Movable): Stores {
+  const { reportCounts, unloggedStores } = group;
+  const described = unloggedStores?.length && !hasStoreReports(group) ? unloggedStores : undefined;
+  if (described === undefined && reportCounts.size === 0) return NO_STORES;
+  const cached = cache.get(described ?? reportCounts);
   if (cached !== undefined && cached.movableStores === movableStores) return cached.stores;
   const listed = new Set(movableStores);
-  const { unlogged, custom } = reportedStores(group);
-  const stores = {
-    unlogged: unlogged.filter((name) => !listed.has(name)),
-    custom: custom.filter((name) => !listed.has(name)),
-  };
-  cache.set(reportCounts, { ...(movableStores && { movableStores }), stores });
+  const unlisted = (names: readonly string[]) => names.filter((name) => !listed.has(name));
+  let stores: Stores;
+  if (described === undefined) {
+    const { unlogged, custom } = reportedStores(group);
+    stores = { unlogged: unlisted(unlogged), custom: unlisted(custom) };
+  } else {
+    const sets = described.filter(({ names, changelogs }) => unlisted(names).length > changelogs);
+    stores = {
+      unlogged: [...new Set(sets.flatMap(({ names }) => unlisted(names)))].sort(byCodeUnits),
+      custom: [],
+      ...(sets.some(({ changelogs }) => changelogs > 0) && { isAmbiguous: true }),
+    };
+  }
+  cache.set(described ?? reportCounts, { ...(movableStores && { movableStores }), stores });
   return stores;
 }
 
 /** Whether the group has an unmovable store of either kind, so that it cannot be drained. */
-export function hasUnmovableStore(group: Reports, settings: Movable): boolean {
+export function hasUnmovableStore(group: Evidence, settings: Movable): boolean {
   const { unlogged, custom } = unmovableStores(group, settings);
   return unlogged.length + custom.length > 0;
 }
 
 /** Whether the group has an unmovable store without a changelog, so that its tasks stay on their processes. */
-export function hasUnloggedStore(group: Reports, settings: Movable): boolean {
+export function hasUnloggedStore(group: Evidence, settings: Movable): boolean {
   return unmovableStores(group, settings).unlogged.length > 0;
 }
 
-/** Whether an unmovable custom store rules out warm-ups. It does unless their number was set explicitly. */
-export function forbidsWarmups(group: Reports, settings: GroupSettings): boolean {
-  return (
-    unmovableStores(group, settings).custom.length > 0 && settings.drainWarmupsMax !== undefined
-  );
+/** Whether the group has an unmovable custom store, which rules out standbys and warm-ups whatever is set. */
+export function forbidsReplicas(group: Evidence, settings: Movable): boolean {
+  return unmovableStores(group, settings).custom.length > 0;
 }
 
 /**
@@ -111,25 +121,25 @@ export function forbidsWarmups(group: Reports, settings: GroupSettings): boolean
  * predates the store's first report, and a restarted member inherits that target.
  */
 export function withoutForbiddenReplicas(
-  group: Reports,
-  settings: GroupSettings,
+  group: Evidence,
+  settings: Movable,
   tasks: TasksByRole,
 ): TasksByRole {
-  if (unmovableStores(group, settings).custom.length === 0) return tasks;
-  const standby = settings.numStandbyReplicas === 0 ? NO_TASKS : tasks.standby;
-  const warmup = forbidsWarmups(group, settings) ? NO_TASKS : tasks.warmup;
-  return { active: tasks.active, standby, warmup };
+  if (!forbidsReplicas(group, settings)) return tasks;
+  return { active: tasks.active, standby: NO_TASKS, warmup: NO_TASKS };
 }
 
 /** Returns the settings that decisions use. Equal inputs give the same object, which other caches rely on. */
-export function settingsForStores(group: Reports, settings: GroupSettings): GroupSettings {
-  if (!forbidsWarmups(group, settings)) return settings;
-  let restricted = withoutWarmups.get(settings);
-  if (restricted === undefined) {
-    restricted = { ...settings, numWarmupReplicas: 0, drainWarmupsMax: 0 };
-    withoutWarmups.set(settings, restricted);
-  }
-  return restricted;
+export function settingsForStores(group: Evidence, settings: GroupSettings): GroupSettings {
+  if (!forbidsReplicas(group, settings)) return settings;
+  return withoutReplicas.getOrInsertComputed(settings, () => ({
+    ...settings,
+    numStandbyReplicas: 0,
+    numWarmupReplicas: 0,
+    drainWarmupsMax: 0,
+    // As in any group without standbys, a takeover timeout applies only if it requires none.
+    takeoverTimeoutMs: settings.isStandbyOptional ? settings.takeoverTimeoutMs : 0,
+  }));
 }
 
 export type UnmovableStoresText = {
@@ -144,14 +154,15 @@ export type UnmovableStoresText = {
 /** Says why a group with these unmovable stores cannot be drained. Undefined if there are none. */
 export function describeUnmovableStores(
   groupId: string,
-  { unlogged, custom }: Stores,
+  { unlogged, custom, isAmbiguous }: Stores,
   { movableStores = [] }: Movable,
 ): UnmovableStoresText | undefined {
   const causes: string[] = [];
   const conditions: string[] = [];
   if (unlogged.length > 0) {
-    const [verb, object] = unlogged.length === 1 ? ['has', 'it'] : ['have', 'them'];
-    causes.push(`${storesText(unlogged)} ${verb} no changelog, so a move would lose ${object}`);
+    const [verb, object] = unlogged.length === 1 || isAmbiguous ? ['has', 'it'] : ['have', 'them'];
+    const subject = `${isAmbiguous ? 'at least one of ' : ''}${storesText(unlogged)}`;
+    causes.push(`${subject} ${verb} no changelog, so a move would lose ${object}`);
     conditions.push('such a store may be lost');
   }
   if (custom.length > 0) {

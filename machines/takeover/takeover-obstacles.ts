@@ -185,10 +185,10 @@ const TASK_RULES = {
  * return with its disk. Its open transaction stays too, because fencing a live producer would wipe that disk's tasks.
  */
 export function findUnloggedStore({ group, context }: SilenceView): string | undefined {
-  const [name] = unmovableStores(group, context.settings).unlogged;
-  return name === undefined
-    ? undefined
-    : `the store "${name}" has no changelog, so a move would lose it`;
+  const { unlogged, isAmbiguous } = unmovableStores(group, context.settings);
+  if (unlogged.length === 0) return undefined;
+  const store = isAmbiguous ? 'a store' : `the store "${unlogged[0]}"`;
+  return `${store} has no changelog, so a move would lose it`;
 }
 
 function unheard({ disturbance }: ProcessSilence): string {

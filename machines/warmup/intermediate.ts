@@ -24,7 +24,7 @@ import { NO_TASKS, NO_TASKS_BY_ROLE, type TaskList, type TasksByRole } from '../
 import { hasPart, type IntermediateAssignment } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { bumpGroupEpoch } from '../state/group-epoch.ts';
-import { forbidsWarmups, withoutForbiddenReplicas } from '../state/reported-stores.ts';
+import { forbidsReplicas, withoutForbiddenReplicas } from '../state/reported-stores.ts';
 import { currentRefinement } from './cached-refinement.ts';
 import { deferralRemainingMs, deferredTasks } from './defer-replicas.ts';
 import { countInterruptions } from './interruptions.ts';
@@ -124,7 +124,7 @@ function reasonToAdvance(builder: DecisionBuilder, memberId: string): string | u
 /** A restoration beside the running task corrupts a shared store, so this does not wait for a stable group. */
 function areWarmupsForbidden(builder: DecisionBuilder): boolean {
   const { moves } = frozenAssignment(builder)?.refinement ?? UNREFINED;
-  return moves.length > 0 && forbidsWarmups(builder.group, builder.context.settings);
+  return moves.length > 0 && forbidsReplicas(builder.group, builder.context.settings);
 }
 
 function haveSizesArrived(builder: DecisionBuilder): boolean {

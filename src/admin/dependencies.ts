@@ -14,8 +14,11 @@ import type {
 import type { ShardActor } from '../../actors/shard/shard-actor.ts';
 import type { RebalanceOutcome } from '../../machines/admin/rebalance.ts';
 import type { HandoverView } from '../../machines/handover/view.ts';
+import type { Group } from '../../machines/model/group.ts';
 import { shardOf } from '../../machines/model/ids.ts';
 import type { Behaviour } from '../../machines/model/profile.ts';
+import type { GroupSettings } from '../../machines/model/settings.ts';
+import { settingsForStores } from '../../machines/state/reported-stores.ts';
 import type { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { DescriptionReader } from '../description/history.ts';
 import type { MigrationAdmin } from '../gateway/migration/status.ts';
@@ -90,6 +93,14 @@ export function shardFor(groupId: string, shards: readonly InspectedShard[]): In
   return shards[shardOf(groupId, shards.length)] as InspectedShard;
 }
 
+/** Returns a group's settings as its decisions use them, which a custom store restricts. */
+export function settingsInEffect(
+  group: Group,
+  { settings }: Pick<AdminDependencies, 'settings'>,
+): GroupSettings {
+  return settingsForStores(group, settings.group(group.groupId));
+}
+
 /** Adds the time and the settings that the holds of a group depend on. */
 export function handoverView(
   { group, transient, ownDelayMs, grantObstacle }: GroupView,
@@ -97,7 +108,7 @@ export function handoverView(
 ): HandoverView {
   const context = {
     behaviour,
-    settings: settings.group(group.groupId),
+    settings: settingsInEffect(group, { settings }),
     nowMs: clock.nowMs(),
     ownDelayMs,
     grantObstacle,

@@ -8,6 +8,7 @@ import { workOf } from '../lag/verdict.ts';
 import { mapInSteps, requestSlicer, type Work } from '../lib/time-slicer.ts';
 import { restoringTasks } from './api/diagnosis/restoring-tasks.ts';
 import { standbyGaps } from './api/diagnosis/standbys.ts';
+import { settingsInEffect } from './dependencies.ts';
 import { BOOLEAN, INTEGER, objectOf, orNull, STRING } from './json-schema.ts';
 import { GROUP_ERRORS, json, type Route, requireSubject } from './route.ts';
 import { GROUP_OWNER } from './scope.ts';
@@ -48,7 +49,9 @@ export const scalingRoutes: readonly Route[] = [
       const placement =
         'inputs' in subject
           ? classicPlacementOf(classic?.group(groupId))
-          : await requestSlicer.run(placementOf(subject, settings.group(groupId)));
+          : await requestSlicer.run(
+              placementOf(subject, settingsInEffect(subject.group, { settings })),
+            );
       const load = sample
         ? loadOf(sample, placement.processes > 0)
         : unknownLoad(lag.unsampledReason());

@@ -9,16 +9,44 @@
  * their only changelog, then one of the two has none.
  */
 
-import type { DescribedStores } from '../../machines/model/described-stores.ts';
-import type { Subtopology, Topology } from '../../machines/model/topology.ts';
+import type { UnloggedStores } from '../../machines/model/described-stores.ts';
 import { TOPIC_NAME_LENGTH_MAX } from '../cluster/topic-name.ts';
 import type { TopologyDescription, TopologyNode } from './plugin-api.d.ts';
 
 const SUFFIX = '-changelog';
+/** The group stores the names with each of its epochs, so their number has a bound. */
+const NAMES_MAX = 200;
+
+type Subtopology = {
+  readonly subtopologyId: string;
+  readonly sourceTopics: readonly string[];
+  readonly stateChangelogTopics: readonly { readonly name: string }[];
+};
+type DescribedStores = {
+  readonly unlogged: readonly string[];
+  /** The sets in which no name shows which store lacks a changelog. */
+  readonly ambiguous: readonly UnloggedStores[];
+};
+
+/** Returns what a group keeps of {@link describeStores}. A longer name than a topic's fits no directory. */
+export function findUnloggedStores(
+  ...args: Parameters<typeof describeStores>
+): readonly UnloggedStores[] {
+  const { unlogged, ambiguous } = describeStores(...args);
+  const fits = (name: string): boolean => name.length <= TOPIC_NAME_LENGTH_MAX;
+  const certain = { names: unlogged.filter(fits).slice(0, NAMES_MAX), changelogs: 0 };
+  const sets: UnloggedStores[] = certain.names.length > 0 ? [certain] : [];
+  let count = certain.names.length;
+  for (const set of ambiguous) {
+    count += set.names.length;
+    if (count <= NAMES_MAX && set.names.every(fits)) sets.push(set);
+  }
+  return sets;
+}
 
 export function describeStores(
   groupId: string,
-  topology: Topology,
+  topology: { readonly subtopologies: readonly Subtopology[] },
   description: TopologyDescription,
 ): DescribedStores {
   const declared = new Map(topology.subtopologies.map((each) => [each.subtopologyId, each]));
@@ -30,8 +58,6 @@ export function describeStores(
     return (subtopology && matchChangelogs(groupId, subtopology, nodes)) ?? [];
   });
   return {
-    topology,
-    names: storeNames(description),
     unlogged: [...new Set(results.flatMap(({ unlogged }) => unlogged))].sort(),
     ambiguous: results.flatMap(({ ambiguous }) => ambiguous),
   };
@@ -54,7 +80,7 @@ function matchChangelogs(
   groupId: string,
   { sourceTopics, stateChangelogTopics }: Subtopology,
   nodes: readonly TopologyNode[],
-): Pick<DescribedStores, 'unlogged' | 'ambiguous'> | undefined {
+): DescribedStores | undefined {
   const sources = new Set(sourceTopics);
   const changelogs = new Set(stateChangelogTopics.map(({ name }) => name));
   const reused = new Set([...changelogs].filter((name) => sources.has(name)));

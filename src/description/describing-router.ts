@@ -33,7 +33,7 @@ export class DescribingRouter extends Router {
   #isClosed = false;
 
   constructor(shards: ShardRegistry, routerOptions: RouterOptions, options: DescriptionOptions) {
-    super(shards, { ...routerOptions, describedStores: (id) => this.descriptions.stores(id) });
+    super(shards, routerOptions);
     this.#shards = shards;
     this.#options = options;
     this.descriptions = new TopologyDescriptions(this, options);

@@ -1,4 +1,3 @@
-import type { Log } from '../../actors/ports.ts';
 import type { Router } from '../../actors/router.ts';
 import {
   descriptionState,
@@ -8,12 +7,11 @@ import {
   beginDeletion,
   type DescriptionCommand,
   recordEvent,
+  recordUnloggedStores,
   validatePush,
 } from '../../machines/description/operations.ts';
-import type { DescribedStores } from '../../machines/model/described-stores.ts';
 import { ApiError, type ErrorName } from '../../machines/model/errors.ts';
 import type { Topology } from '../../machines/model/topology.ts';
-import { rateLimitedWarnings } from '../lib/rate-limited-warnings.ts';
 import { requestSlicer } from '../lib/time-slicer.ts';
 import { withTimeout } from '../lib/with-timeout.ts';
 import type {
@@ -22,13 +20,8 @@ import type {
   DescriptionService,
 } from '../server/description-service.ts';
 import { BuiltInStore } from './built-in-store.ts';
-import { describeStores } from './describe-stores.ts';
-import {
-  type DescriptionHistory,
-  type DescriptionReader,
-  encodeVersion,
-  readCurrentDescription,
-} from './history.ts';
+import { findUnloggedStores } from './describe-stores.ts';
+import { type DescriptionHistory, type DescriptionReader, encodeVersion } from './history.ts';
 import type { TopologyDescription, TopologyDescriptionPlugin } from './plugin-api.d.ts';
 import { PluginCaller, type PluginCallerOptions } from './plugin-caller.ts';
 import { fromWire, toWire } from './wire-format.ts';
@@ -55,18 +48,14 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
   readonly #groups: Pick<Router, 'view' | 'decide'>;
   readonly #options: DescriptionOptions;
   readonly #caller: PluginCaller;
-  readonly #warnings: Pick<Log, 'warn'>;
   readonly #builtIn: BuiltInStore | undefined;
   /** The changes in progress, by group id. The promises never reject. */
   readonly #changes = new Map<string, Promise<unknown>>();
-  /** A stop hook repeats its request every second, and a large description is slow to parse. */
-  readonly #stores = new WeakMap<Topology, Promise<DescribedStores | undefined>>();
 
   constructor(groups: Pick<Router, 'view' | 'decide'>, options: DescriptionOptions) {
     this.#groups = groups;
     this.#options = options;
     this.#caller = new PluginCaller(options);
-    this.#warnings = rateLimitedWarnings(options.log, options.clock);
     this.#builtIn = options.plugin instanceof BuiltInStore ? options.plugin : undefined;
   }
 
@@ -80,9 +69,10 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
       throw new ApiError('INVALID_REQUEST', 'The group id and the member id must not be empty');
     const topology = await this.#decide(groupId, validatePush(memberId, topologyEpoch));
     const description = fromWire(topologyDescription);
+    const stores = findUnloggedStores(groupId, topology, description);
+    await this.#decide(groupId, recordUnloggedStores(topology, stores));
     const storing = this.#exclusively(groupId, async () => {
       await this.#refuseIfTooLarge(groupId, memberId, topology, description);
-      this.#stores.delete(topology);
       await this.#store(groupId, memberId, topology, description);
       return true;
     });
@@ -141,21 +131,6 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
   }
 
   /**
-   * Returns the stores in the current description. A description that cannot be read counts as none.
-   *
-   * This waits for a change in progress, during which no description is current. A rolling restart
-   * renews the description, and would otherwise let the drains of those moments pass.
-   */
-  async stores(groupId: string): Promise<DescribedStores | undefined> {
-    while (this.#changes.has(groupId)) await this.#changes.get(groupId);
-    const topology = this.#describedTopology(groupId);
-    if (topology === undefined) return undefined;
-    const stores = this.#stores.get(topology) ?? this.#readStores(groupId, topology);
-    this.#stores.set(topology, stores);
-    return stores;
-  }
-
-  /**
    * Deletes an empty group's descriptions and then calls `removeGroup`, which must fail if the
    * group has members.
    *
@@ -195,17 +170,6 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
   async close(): Promise<void> {
     await Promise.all(this.#changes.values());
     await this.#options.plugin.close?.();
-  }
-
-  async #readStores(groupId: string, topology: Topology): Promise<DescribedStores | undefined> {
-    try {
-      const description = await readCurrentDescription(groupId, this);
-      return description && describeStores(groupId, topology, description);
-    } catch (err) {
-      this.#stores.delete(topology);
-      this.#warnings.warn({ err, groupId }, 'Cannot read the topology description for a drain');
-      return undefined;
-    }
   }
 
   async #refuseIfTooLarge(

@@ -86,15 +86,17 @@ async function restartAll(
 }
 
 describe('a process with a store without a changelog', () => {
-  for (const [restart, epoch] of [
-    ['restarts', 0],
-    ['a rolling update of the topology', 1],
+  for (const [restart, epoch, isDescribed] of [
+    ['restarts', 0, false],
+    ['a rolling update of the topology', 1, false],
+    ['restarts without the library', 0, true],
+    ['a rolling update without the library', 1, true],
   ] as const) {
     it(`keeps its tasks through ${restart}, in groups of random shapes`, async function () {
       this.timeout(0);
       for (const seed of seeds(30)) {
         const random = new SeededRandom(seed);
-        const shape = randomShape(random);
+        const shape = { ...randomShape(random), isDescribed };
         const group = await RestartingGroup.start(shape);
         const tasks = () => Object.keys(shape.threads).map((process) => group.activeTasks(process));
         const before = tasks();
@@ -320,5 +322,43 @@ describe('a process with a store without a changelog', () => {
     group.launch('c');
     await group.run(500);
     expect(group.stored.groupEpoch).to.be.above(groupEpoch);
+  });
+});
+
+describe('a process whose topology description shows a store without a changelog', () => {
+  const DESCRIBED: Shape = { ...SHAPE, isDescribed: true };
+
+  it('keeps its tasks through two restarts in a row, despite a takeover timeout', async () => {
+    const settings = { ...TAKEOVERS, numStandbyReplicas: 1 };
+    for (const stop of STOPS) {
+      const group = await RestartingGroup.start({ ...DESCRIBED, settings });
+      const tasks = group.activeTasks('a');
+      for (let round = 0; round < 2; round++) {
+        await group.stop('a', stop);
+        await group.run(25_000);
+        group.launch('a');
+        await group.settle();
+      }
+      expect([group.moves, group.activeTasks('a')], stop).to.deep.equal([[], tasks]);
+    }
+  });
+
+  it('stays until its session ends, and the journal says why', async () => {
+    const group = await RestartingGroup.start(DESCRIBED);
+    for (const process of ['a', 'b', 'c']) await group.stop(process, 'clean');
+    await group.run(35_000);
+    expect(group.stored.members.size).to.equal(5);
+    expect(group.journal.filter((line) => line.includes('asked to leave'))).to.have.length(5);
+    await group.run(11_000);
+    expect(group.stored.state).to.equal('Empty');
+  });
+
+  it('leaves at once if the store is listed as movable', async () => {
+    const group = await RestartingGroup.start({
+      ...DESCRIBED,
+      settings: { movableStores: ['counts'] },
+    });
+    await group.stop('a', 'clean');
+    expect(group.stored.members.size).to.equal(3);
   });
 });

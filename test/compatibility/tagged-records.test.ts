@@ -135,6 +135,15 @@ const CASES = {
     key: METADATA_KEY,
     value: bytes(EPOCH_AND_HASH, '01 914e 0a 01', '00000001 04612c62 00'),
   },
+  "a group's stores without a changelog": {
+    record: {
+      type: 'groupMetadata',
+      groupId: 'g',
+      value: { ...METADATA, unloggedStores: [{ names: ['a', 'b'], changelogs: 1 }] },
+    },
+    key: METADATA_KEY,
+    value: bytes(EPOCH_AND_HASH, '01 924e 0d 01', '02 03 0261 0262 00000001 00 00'),
+  },
   'a member that has borrowed an identity, as release 3a794f68 wrote it': {
     record: {
       type: 'memberMetadata',

@@ -1,12 +1,17 @@
 import { expect } from 'chai';
+import { requireGroup } from '../../machines/membership/find-member.ts';
 import type { DrainOutcome } from '../../machines/model/drain.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
-import { describeStores } from '../../src/description/describe-stores.ts';
+import { DecisionBuilder } from '../../machines/state/decision-builder.ts';
+import { writeGroupMetadata } from '../../machines/state/group-metadata.ts';
+import { describeStores, findUnloggedStores } from '../../src/description/describe-stores.ts';
 import { fromWire } from '../../src/description/wire-format.ts';
 import { DrainRequests } from '../../src/gateway/direct/drain-requests.ts';
-import { joinHeartbeat } from '../support/actors/harness.ts';
+import { joinHeartbeat, someClient } from '../support/actors/harness.ts';
+import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
+import { UNLOGGED_REPORT } from '../support/machines/store-reports.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
-import { DescriptionFixture, TIMEOUT_MS } from './fixture.ts';
+import { DescriptionFixture } from './fixture.ts';
 import { descriptionWithStores } from './samples.ts';
 
 describe('describeStores', () => {
@@ -38,9 +43,18 @@ describe('describeStores', () => {
     expect(storesOf(['a', 'b'], ['x-a-changelog', 'y-a-changelog'])).to.deep.equal(NONE);
     expect(storesOf(['a'], [], '1')).to.deep.equal(NONE);
   });
+
+  it('gives a group at most 200 names, and none that fits no directory', () => {
+    const names = Array.from({ length: 300 }, (_, index) => `s${1_000 + index}`);
+    const description = fromWire(descriptionWithStores('a'.repeat(250), ...names));
+    const declared = topology(subtopology('0', { sourceTopics: ['in'] }));
+    expect(findUnloggedStores('g', declared, description)).to.deep.equal([
+      { names: names.slice(0, 200), changelogs: 0 },
+    ]);
+  });
 });
 
-describe('the drain of a static member that does not report its stores', () => {
+describe('a group whose members do not report their stores', () => {
   let fixture: DescriptionFixture;
   const CHANGELOG_IS_SOURCE = topology(
     subtopology('0', { sourceTopics: ['in'], stateChangelogTopics: [topicInfo('in')] }),
@@ -72,16 +86,47 @@ describe('the drain of a static member that does not report its stores', () => {
   const drain = async (processId?: string) =>
     textOf(await fixture.harness.settle(request(processId)));
 
-  it('is refused for a store without a changelog, unlike that of a dynamic member', async () => {
+  /** Sends the leave of a Java client, and returns the member's epoch afterwards. */
+  async function leave(memberId: string, fields: Partial<HeartbeatRequest> = {}) {
+    const request = { ...idleHeartbeat('g', memberId, -1), ...fields };
+    const response = await fixture.harness.heartbeat(request, { ...someClient, connectionId: 1 });
+    expect(response.error).to.equal('NONE');
+    return fixture.router.view('g')?.group.members.get(memberId)?.memberEpoch;
+  }
+
+  it('refuses to drain a static or a dynamic member for a store without a changelog', async () => {
     await start(['cache', 'counts'], {}, ['cache']);
-    expect(await drain()).to.equal(
-      'unmovableStore: Cannot drain a process of group "g": its topology description shows no changelog for its store "counts", which a static member keeps through a restart but loses in a drain. If such a store may be lost, allow drains with: headgate groups config g --set streams.movable.stores=cache,counts',
-    );
+    for (const processId of ['A', 'C']) {
+      expect(await drain(processId)).to.equal(
+        'unmovableStore: Cannot drain a process of group "g": its store "counts" has no changelog, so a move would lose it. If such a store may be lost, allow drains with: headgate groups config g --set streams.movable.stores=cache,counts',
+      );
+    }
     expect(fixture.router.view('g')?.group.drainMarks.size).to.equal(0);
-    expect(await drain('C')).to.equal('accepted');
   });
 
-  it('is refused in a heartbeat too', async () => {
+  it('keeps a dynamic member that leaves, and makes the leave of a static one temporary', async () => {
+    await start(['counts']);
+    const before = fixture.router.view('g')?.group;
+    expect(await leave('C')).to.be.above(0);
+    expect(fixture.router.view('g')?.group).to.equal(before);
+    expect(await leave('A', { instanceId: 'i-A' })).to.equal(-2);
+  });
+
+  it('lets a member go if all stores have changelogs, or if it has the library', async () => {
+    await start([]);
+    expect(await leave('C')).to.equal(undefined);
+    await start(['counts'], { clientTags: UNLOGGED_REPORT });
+    expect(await leave('C')).to.equal(undefined);
+  });
+
+  it('lets all members go after a request for a shutdown, which ends only in an empty group', async () => {
+    await start(['counts']);
+    await leave('C', { shutdownApplication: true });
+    for (const id of ['A', 'B']) await leave(id, { instanceId: `i-${id}` });
+    expect(fixture.router.view('g')?.group.state).to.equal('Empty');
+  });
+
+  it('refuses a drain in a heartbeat too', async () => {
     await start(['counts']);
     const { clock, routerOptions } = fixture.harness;
     const coordinator = () => fixture.router;
@@ -94,7 +139,7 @@ describe('the drain of a static member that does not report its stores', () => {
   it('names every candidate if the store is ambiguous, and accepts either listing', async () => {
     await start(['seen', 'users'], { topology: CHANGELOG_IS_SOURCE });
     expect(await drain())
-      .to.contain('no changelog for at least one of its stores "seen", "users"')
+      .to.contain('at least one of its stores "seen", "users" has no changelog')
       .and.to.match(/movable\.stores=seen,users$/);
     for (const listed of [['seen'], ['seen', 'users']]) {
       await start(['seen', 'users'], { topology: CHANGELOG_IS_SOURCE }, listed);
@@ -111,7 +156,7 @@ describe('the drain of a static member that does not report its stores', () => {
     }
   });
 
-  it('is accepted if the store is listed, or if a member reports that no store matters', async () => {
+  it('drains if the store is listed, or if a member reports that no store matters', async () => {
     await start(['counts'], {}, ['counts']);
     expect(await drain()).to.equal('accepted');
     const clientTags = [{ key: 'headgate.processing.guarantee', value: 'at_least_once' }];
@@ -119,39 +164,58 @@ describe('the drain of a static member that does not report its stores', () => {
     expect(await drain()).to.equal('accepted');
   });
 
-  it('is accepted without a description, and with one of an earlier topology', async () => {
+  it('drains without a description, and follows a new one of the same epoch', async () => {
     await start(undefined);
     expect(await drain()).to.equal('accepted');
-    await start(['counts']);
-    expect(await drain()).to.contain('"counts"');
-    await fixture.join('D', { epoch: 1 });
-    expect(await drain()).to.equal('accepted');
-  });
-
-  it('reads a description once, and follows a new one of the same epoch', async () => {
-    await start(['counts']);
-    expect([await drain(), await drain()].join()).to.not.contain('accepted');
-    expect(fixture.calls).to.deep.equal(['set g', 'get g']);
-    await push();
-    expect(await drain()).to.equal('accepted');
-  });
-
-  it('stays refused while the description is being renewed', async () => {
-    await start(['counts']);
-    const release = fixture.hold('set');
-    await fixture.push({ topologyDescription: descriptionWithStores('counts') }, 500);
-    const outcome = request();
-    await fixture.advance(100);
-    await release();
-    expect(textOf(await fixture.harness.settle(outcome))).to.contain('"counts"');
-  });
-
-  it('is accepted while the plugin does not answer, which is not remembered', async () => {
-    await start(['counts']);
-    fixture.hold('get');
-    const outcome = request();
-    await fixture.advance(TIMEOUT_MS);
-    expect(textOf(await fixture.harness.settle(outcome))).to.equal('accepted');
+    await push('counts');
     expect(await drain('B')).to.contain('"counts"');
+    await push();
+    expect(await drain('B')).to.equal('accepted');
+  });
+
+  it('keeps the stores of an earlier topology only while it waits for a description', async () => {
+    await start(['counts']);
+    await fixture.join('D', { epoch: 1 });
+    await fixture.isAsked('D');
+    expect(await drain()).to.contain('"counts"');
+    await fixture.advance(100_000);
+    await fixture.isAsked('D');
+    expect(await drain()).to.equal('accepted');
+  });
+
+  it('refuses drains while the description is being renewed', async () => {
+    await start(['counts']);
+    fixture.hold('set');
+    await fixture.push({ topologyDescription: descriptionWithStores('counts') }, 500);
+    expect(await drain()).to.contain('"counts"');
+  });
+
+  it('knows its stores although the plugin always fails, also after a crash', async () => {
+    await start(undefined);
+    fixture.intercept.set = () => Promise.reject(new Error('The database is down'));
+    expect(await push('counts')).to.equal('STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED');
+    for (let round = 0; round < 3; round++) {
+      await fixture.isAsked('C');
+      await fixture.advance(600_000);
+    }
+    await fixture.start();
+    expect(await leave('C')).to.be.above(0);
+    expect(await drain()).to.contain('"counts"');
+    expect(fixture.calls).to.deep.equal(['set g']);
+  });
+
+  it('asks once for a description that an earlier release has stored', async () => {
+    await start([]);
+    const forget = fixture.router.decide('g', 'topology description', (entry, context) => {
+      const builder = new DecisionBuilder(requireGroup(entry, 'g'), context);
+      writeGroupMetadata(builder, { unloggedStores: undefined });
+      return builder.build({ kind: 'response', value: undefined });
+    });
+    await fixture.harness.settle(forget);
+    await fixture.start();
+    expect([await fixture.isAsked('C'), await fixture.isAsked('C')]).to.deep.equal([true, false]);
+    await push();
+    await fixture.start();
+    expect(await fixture.isAsked('C')).to.equal(false);
   });
 });

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Topology } from '../../machines/model/topology.ts';
-import { describeStores } from '../../src/description/describe-stores.ts';
+import { describeStores, storeNames } from '../../src/description/describe-stores.ts';
 import { fromWire, type WireDescription } from '../../src/description/wire-format.ts';
 import { kafkaTool, projectRoot } from '../support/oracle.ts';
 import { requireKafka } from '../support/prerequisites.ts';
@@ -25,7 +25,11 @@ function compare(applications: readonly object[]) {
     expect(lines).to.have.length(applications.length);
     return lines.map((line, index) => {
       const derived: Derived = JSON.parse(line);
-      const stores = describeStores('app', derived.topology, fromWire(derived.description));
+      const description = fromWire(derived.description);
+      const stores = {
+        ...describeStores('app', derived.topology, description),
+        names: storeNames(description),
+      };
       return { ...stores, actual: derived.unlogged, label: JSON.stringify(applications[index]) };
     });
   });

@@ -3,7 +3,12 @@ import { selectSubject } from '../../lag/inputs.ts';
 import { formatHostPort } from '../../lib/host-port.ts';
 import { type RequestSlicer, requestSlicer, type Work } from '../../lib/time-slicer.ts';
 import type { GroupHealth } from '../../observe/per-group-metrics.ts';
-import { type AdminDependencies, handoverView, shardFor } from '../dependencies.ts';
+import {
+  type AdminDependencies,
+  handoverView,
+  settingsInEffect,
+  shardFor,
+} from '../dependencies.ts';
 import { holdViews } from '../holds.ts';
 import { HttpError } from '../http-error.ts';
 import {
@@ -219,7 +224,9 @@ export class ConsoleApi {
           const { byTask } = await slicer.run(holdViews(group));
           const timers = silenceTimers(id, this.#dependencies);
           return {
-            ...(await slicer.run(tasksView(group, settings.group(id), timers, byTask))),
+            ...(await slicer.run(
+              tasksView(group, settingsInEffect(group.group, { settings }), timers, byTask),
+            )),
             ...(await slicer.run(troubledTasks(id, this.#dependencies))),
           };
         },

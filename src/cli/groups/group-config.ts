@@ -19,7 +19,7 @@ import type { AdminClient, DescribedGroup, GroupConfig } from '../../client/admi
 import { ClientError } from '../../client/client-error.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
 import { nearestName } from '../../config/nearest-name.ts';
-import { storeNames } from '../../description/describe-stores.ts';
+import { findUnloggedStores, storeNames } from '../../description/describe-stores.ts';
 import { describeUnknownStores } from '../../description/unknown-stores.ts';
 import { fromWire } from '../../description/wire-format.ts';
 import { escapeLine } from '../../lib/escape.ts';
@@ -71,7 +71,11 @@ export async function configureGroup(
   const configs = (await client.groupConfigs(groupId))
     .filter(({ name }) => name.startsWith(STREAMS_PREFIX))
     .map((config) => ({ name: config.name, value: config.value, source: describeSource(config) }));
-  const group = await inspectGroup(client, groupId, parseList(changes.get(MOVABLE_STORES) ?? ''));
+  const listed = parseList(changes.get(MOVABLE_STORES) ?? '');
+  const isTimeoutSet = configs.some(
+    (config) => removesEarly(config) && config.source !== 'default',
+  );
+  const group = await inspectGroup(client, groupId, listed, isTimeoutSet);
   if (group.isMissing) {
     io.err(
       `Streams group "${escapeLine(groupId)}" does not exist yet. These settings apply when it is created. A classic group with this id follows ${SILENCED_CAUSES} already.\n`,
@@ -133,6 +137,7 @@ type InspectedGroup = {
   readonly hasTopology: boolean;
   readonly isMissing: boolean;
   readonly members: DescribedGroup['members'];
+  readonly unloggedStores?: Group['unloggedStores'];
   readonly storeWarning?: string | undefined;
 };
 
@@ -141,18 +146,32 @@ type InspectedGroup = {
  * assignor is null if the group cannot be described.
  *
  * @param movableStores The names to compare with the group's stores.
+ * @param needsStores Whether to read the topology description even without such names.
  */
 async function inspectGroup(
   client: AdminClient,
   groupId: string,
   movableStores: readonly string[],
+  needsStores: boolean,
 ): Promise<InspectedGroup> {
   try {
-    const { group } = await client.describe(groupId, { description: movableStores.length > 0 });
-    const { assignorName, topology, members } = group;
-    const hasTopology = (topology?.subtopologies ?? []).length > 0;
+    const description = needsStores || movableStores.length > 0;
+    const { group } = await client.describe(groupId, { description });
+    const { assignorName, topology, members, topologyDescription } = group;
+    const subtopologies = topology?.subtopologies ?? [];
+    const hasTopology = subtopologies.length > 0;
     const storeWarning = findUnknownStores(movableStores, group);
-    return { assignor: assignorName, hasTopology, isMissing: false, members, storeWarning };
+    const unloggedStores = topologyDescription
+      ? findUnloggedStores(groupId, { subtopologies }, fromWire(topologyDescription))
+      : undefined;
+    return {
+      assignor: assignorName,
+      hasTopology,
+      isMissing: false,
+      members,
+      unloggedStores,
+      storeWarning,
+    };
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     const isMissing = error.error === 'GROUP_ID_NOT_FOUND';
@@ -202,28 +221,38 @@ function withAssignorInUse(
 /** Annotates the settings that a store which is not listed as movable overrides. */
 function withUnmovableStores(
   configs: readonly ConfigEntry[],
-  { members }: InspectedGroup,
+  { members, unloggedStores }: InspectedGroup,
 ): readonly ConfigEntry[] {
   const movableStores = parseList(configs.find(({ name }) => name === MOVABLE_STORES)?.value ?? '');
   const reports = countReports(members);
-  const { unlogged, custom } = unmovableStores(reports, { movableStores });
+  const { unlogged, custom } = unmovableStores({ ...reports, unloggedStores }, { movableStores });
   const { numStandbyReplicas = 0, rackAwareAssignmentTags = '' } = agreedProperties(reports);
   return configs.map((config) => {
     const { name, value, source } = config;
+    const isReplicaCount = name === NUM_WARMUP_REPLICAS || name === NUM_STANDBY_REPLICAS;
+    if (isReplicaCount && source !== 'default' && value !== '0' && custom.length > 0)
+      return { ...config, source: `${source} (not used; a custom store is not listed as movable)` };
     if (name === NUM_WARMUP_REPLICAS && source === 'default' && custom.length > 0)
       return { name, value: '0', source: 'default for a custom store' };
     const isReported =
       (name === NUM_STANDBY_REPLICAS && numStandbyReplicas > 0) ||
       (name === RACK_AWARE_TAGS && rackAwareAssignmentTags !== '');
-    if (isReported && source === 'default' && custom.length > 0)
-      return { ...config, source: 'default for a custom store' };
-    const removesEarly =
-      (name === TAKEOVER_TIMEOUT && Number(value) > 0) ||
-      (name === DISCONNECT_TIMEOUT && Number(value) >= 0);
-    return removesEarly && unlogged.length > 0
+    if (isReported && source === 'default') {
+      if (custom.length > 0) return { ...config, source: 'default for a custom store' };
+      const reported = isReplicaCount ? String(numStandbyReplicas) : rackAwareAssignmentTags;
+      return { name, value: reported, source: 'application (from the next heartbeat)' };
+    }
+    return removesEarly(config) && unlogged.length > 0
       ? { ...config, source: `${source} (not used; a store has no changelog)` }
       : config;
   });
+}
+
+function removesEarly({ name, value }: ConfigEntry): boolean {
+  return (
+    (name === TAKEOVER_TIMEOUT && Number(value) > 0) ||
+    (name === DISCONNECT_TIMEOUT && Number(value) >= 0)
+  );
 }
 
 function countReports(members: DescribedGroup['members']): Pick<Group, 'reportCounts'> {

@@ -1,4 +1,4 @@
-/** Converts the value of the group metadata record, which also holds the group's known topics and application defaults. */
+/** Converts the value of the group metadata record, which also holds the group's known topics, application defaults and stores without a changelog. */
 
 import { byCodeUnits } from '../../../machines/model/ids.ts';
 import type { GroupMetadataRecord } from '../../../machines/state/records.ts';
@@ -19,6 +19,7 @@ export function encodeGroupMetadata({ groupEpoch, knownTopics, ...fields }: Valu
     ...fields,
     epoch: groupEpoch,
     applicationDefaults: fields.applicationDefaults ?? null,
+    unloggedStores: fields.unloggedStores === undefined ? null : { sets: fields.unloggedStores },
     knownTopics:
       knownTopics === undefined
         ? null
@@ -39,13 +40,19 @@ export function encodeGroupMetadata({ groupEpoch, knownTopics, ...fields }: Valu
 export function decodeGroupMetadata(bytes: Buffer): Value {
   const reader = new Reader(bytes);
   const decode = codecs.decoder(reader.i16());
-  const { epoch, knownTopics, applicationDefaults, lastAssignmentConfigs, ...fields } = decode(
-    reader,
-  ) as StoredValue;
+  const {
+    epoch,
+    knownTopics,
+    applicationDefaults,
+    unloggedStores,
+    lastAssignmentConfigs,
+    ...fields
+  } = decode(reader) as StoredValue;
   const value = {
     groupEpoch: epoch,
     ...fields,
     ...(applicationDefaults !== null && { applicationDefaults }),
+    ...(unloggedStores !== null && { unloggedStores: unloggedStores.sets }),
     lastAssignmentConfigs: (lastAssignmentConfigs ?? []).toSorted((a, b) =>
       byCodeUnits(a.key, b.key),
     ),

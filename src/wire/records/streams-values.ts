@@ -30,6 +30,8 @@ const knownTopics = struct({
 
 const applicationDefaults = struct({ numStandbyReplicas: i32, rackAwareAssignmentTags: str });
 
+const unloggedStores = struct({ sets: array(struct({ names: array(str), changelogs: i32 })) });
+
 /** Record type 17 with Headgate's tagged fields, which Kafka skips. */
 export const storedGroupMetadataValue = message(
   { versions: [0, 0], flexibleSince: 0 },
@@ -37,6 +39,7 @@ export const storedGroupMetadataValue = message(
     ...groupMetadataFields,
     knownTopics: knownTopics.nullable().tagged(10_000),
     applicationDefaults: applicationDefaults.nullable().tagged(10_001),
+    unloggedStores: unloggedStores.nullable().tagged(10_002),
   },
 );
 

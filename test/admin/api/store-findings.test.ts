@@ -1,8 +1,9 @@
 import { expect } from 'chai';
-import { recordEvent } from '../../../machines/description/operations.ts';
+import { recordEvent, recordUnloggedStores } from '../../../machines/description/operations.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { groupVerdict } from '../../../src/admin/api/diagnosis/group-verdict.ts';
+import { findUnloggedStores } from '../../../src/description/describe-stores.ts';
 import { encodeVersion } from '../../../src/description/history.ts';
 import { fromWire } from '../../../src/description/wire-format.ts';
 import { descriptionWithStores, sampleDescription } from '../../description/samples.ts';
@@ -30,6 +31,10 @@ async function described(
   const description = fromWire({ ...descriptionWithStores('store', ...stores), globalStores });
   const versions = [encodeVersion({ version: 1, topologyEpoch: 0, storedAtMs: 0, description })];
   observed.restart({ descriptions: { history: async () => ({ versions, current: 1 }) } });
+  const { harness } = observed.group;
+  const topology = harness.router.view('g')?.group.topology ?? expect.fail('No topology');
+  const command = recordUnloggedStores(topology, findUnloggedStores('g', topology, description));
+  await harness.settle(harness.router.decide('g', 'topology description', command));
   for (const event of ['OPERATION_BEGUN', 'STORED'] as const) await record(observed, event);
   await pass(observed, 5, 0);
   return observed;
@@ -54,28 +59,33 @@ describe('the finding about stores that prevent drains', () => {
       expect(groupVerdict('Stable', [{ kind, severity: 'info' }], 'none')).to.equal('Healthy');
   });
 
-  it('names a store of static members from the description, until that is outdated', async () => {
-    const observed = await described(STATIC, ['seen']);
+  it('names a store from the description, and says that a stop pauses its tasks', async () => {
+    for (const joins of [STATIC, [{}, {}]]) {
+      const observed = await described(joins, ['seen']);
+      expect(observed.findings).to.deep.equal([
+        'info unmovableStore: the group cannot be drained, because its store "seen" has no changelog, so a move would lose it',
+      ]);
+      expect(observed.advice).to.deep.equal([
+        `An instance that stops keeps its tasks, which pause until it returns or its session ends. That protects a store on disk, but the topology description does not show whether a store is only in memory. If such a store may be lost, allow drains with: ${COMMAND}seen`,
+      ]);
+    }
+  });
+
+  it('is the only finding, and a warning, if a custom store costs the group its standbys', async () => {
+    const report = reporting({ index: 'custom' });
+    const observed = await ObservedGroup.start([report, report], { numStandbyReplicas: 1 });
+    await pass(observed, 600, 0);
     expect(observed.findings).to.deep.equal([
-      `info unmovableStore: the group's static members cannot be drained, because its topology description shows no changelog for its store "seen", which a static member keeps through a restart but loses in a drain`,
+      `warning unmovableStore: the group's standbys are off, and it cannot be drained, because its store "index" is none of Kafka's, so a warm-up would corrupt it if instances share a database`,
     ]);
     expect(observed.advice).to.deep.equal([
-      `Tasks therefore pause when their instance stops. If such a store may be lost, allow drains with: ${COMMAND}seen`,
+      `A task that moves pauses until it is restored. If instances share the store, "headgate groups config g --set streams.num.standby.replicas=0" ends this warning. If each has its own copy, allow standbys with: ${COMMAND}index`,
     ]);
-    await record(observed, 'INVALIDATED');
-    expect(observed.findings).to.deep.equal([]);
   });
 
-  it('says that a takeover timeout loses the store of a static member anyway', async () => {
-    const settings = { takeoverTimeoutMs: 10_000, numStandbyReplicas: 1 };
-    const observed = await described(STATIC, ['seen'], settings);
-    expect(observed.advice.join()).to.contain('A restart loses the store too');
-  });
-
-  it('is absent for dynamic members, a listed store, and members that report none', async () => {
+  it('is absent for logged stores, a listed store, and members that report none', async () => {
     const reporters = STATIC.map((join) => ({ ...join, ...reporting({}) }));
     for (const observed of [
-      await described([{}, {}], ['seen']),
       await described(STATIC, []),
       await described(STATIC, ['seen'], { movableStores: ['seen'] }),
       await described(reporters, ['seen']),
@@ -90,10 +100,11 @@ describe('the finding about unknown movable stores', () => {
     const observed = await described([{}], ['lookup-cache'], { movableStores });
     expect(observed.findings).to.deep.equal([
       'info unknownMovableStore: streams.movable.stores lists "lookup-cahce", "zzz", but the application has no store of that name',
+      'info unmovableStore: the group cannot be drained, because its store "lookup-cache" has no changelog, so a move would lose it',
     ]);
-    expect(observed.advice).to.deep.equal([
+    expect(observed.advice[0]).to.equal(
       'Did you mean "lookup-cache" instead of "lookup-cahce"? Correct the list, unless it is meant for another version.',
-    ]);
+    );
   });
 
   it('claims only what the reports show if there is no description', async () => {

@@ -8,13 +8,20 @@ import { type Broker, useCluster } from '../direct/use-cluster.ts';
 export type Site = { readonly cluster: Cluster; readonly coordinator: Coordinator };
 
 /** Starts a broker, a JVM for the applications, and a gateway with default settings. */
-export function useSite(broker: Broker): () => Site & { readonly coordinator: MeteredGateway } {
+export function useSite(
+  broker: Broker,
+  flags: readonly string[] = [],
+): () => Site & { readonly coordinator: MeteredGateway } {
   let gateway: MeteredGateway | undefined;
   // The gateway must stop before its folder is deleted.
   after(() => gateway?.close());
   const cluster = useCluster(broker, KAFKA_VERSION);
   before(async () => {
-    gateway = await MeteredGateway.open(cluster().folder, ['--upstream', cluster().brokers]);
+    gateway = await MeteredGateway.open(cluster().folder, [
+      '--upstream',
+      cluster().brokers,
+      ...flags,
+    ]);
   });
   return () => ({
     cluster: cluster(),

@@ -69,6 +69,8 @@ export function restartWithUnloggedStore(
 export type ScaleOut = {
   /** Whether the instances share the store's files, or each task has its own. */
   readonly isShared: boolean;
+  /** Where a cache in front of the files is, if there is one. */
+  readonly cache?: 'memory' | 'disk';
   /** Runs before the first instance starts. */
   prepare?(app: StoreApplication): Promise<unknown>;
   /** Runs while the first instance works alone. */
@@ -91,6 +93,7 @@ export function scaleOutWithCustomStore(
     stores: 'custom',
     restoreRate: RESTORE_RATE,
     ...(scaleOut.isShared && { database: folder }),
+    ...(scaleOut.cache && { databaseCache: scaleOut.cache }),
   };
   return StoreApplication.play(setting, options, async (app) => {
     let rounds = 0;

@@ -9,13 +9,17 @@ import type { Setting } from './store-application.ts';
 
 type SettingOf = (id: string, coordinator: CoordinatorKind, version?: string) => Promise<Setting>;
 
-/** Starts a broker and a gateway with default settings. The JVM of an earlier Kafka Streams starts on first use. */
-export function useSettings(): SettingOf {
+/**
+ * Starts a broker and a gateway. The JVM of an earlier Kafka Streams starts on first use.
+ *
+ * @param flags For the gateway, which otherwise has default settings.
+ */
+export function useSettings(flags: readonly string[] = []): SettingOf {
   const earlierClients = new Map<string, Promise<LoadClient>>();
   after(() =>
     Promise.all([...earlierClients.values()].map(async (client) => (await client).kill())),
   );
-  const site = useSite({ version: KAFKA_VERSION });
+  const site = useSite({ version: KAFKA_VERSION }, flags);
 
   async function startClient(version: string): Promise<LoadClient> {
     const options = { timeoutMs: 300_000, env: { KAFKA_VERSION: version } };

@@ -68,15 +68,49 @@ describe('real applications with a persistent store that has no changelog', () =
     });
   }
 
-  const keepsThroughGateway = testOf(
-    'gateway-static',
-    'keeps the store of a static member through the gateway',
-    async (id) => {
-      const restart = { isStatic: true, beforeStop: expectDiagnosis };
-      const outcome = await restartWithUnloggedStore(await settingOf(id, 'gateway'), restart);
+  function keepsThroughGateway(id: string, title: string, restart: Restart): ConcurrentTest {
+    return testOf(id, `keeps the store ${title} through the gateway`, async () => {
+      const { isStatic = false } = restart;
+      const [classic, outcome] = await Promise.all([
+        restartWithUnloggedStore(await settingOf(`${id}-classic`, 'classic'), { isStatic }),
+        restartWithUnloggedStore(await settingOf(id, 'gateway'), {
+          ...restart,
+          async beforeStop(app) {
+            await restart.beforeStop?.(app);
+            await expectDiagnosis(app);
+          },
+          async afterReturn(app) {
+            expect([...new Set(await app.removals())]).to.deep.equal(['replaced']);
+          },
+        }),
+      ]);
+      expect(outcome.rows).to.deep.equal(classic.rows);
       expectExactRows(outcome);
       expectAdvice(outcome.drain, id);
-    },
+    });
+  }
+
+  const pausesUntilListed = testOf(
+    'gateway-memory',
+    'pauses for a store in memory through the gateway, until the command in the diagnosis',
+    async (id) =>
+      StoreApplication.play(await settingOf(id, 'gateway'), { stores: 'memory' }, async (app) => {
+        const a = await app.startProcess('a');
+        await app.start('b');
+        await app.balanced(a);
+        const [finding = ''] = await app.findingsOnStores(1);
+        expect(finding).to.contain('only in memory');
+        await app.close('b');
+        await app.settled(2);
+        expect(await app.removals()).to.deep.equal([]);
+        await app.start('b');
+        await app.waitFor('the return', async () => (await app.removals()).length > 0);
+        await app.headgate(...movableCommandIn(finding));
+        await app.findingsOnStores(0);
+        expect(await app.terminate('a', a)).to.match(/safe to stop/i);
+        await app.everyMemberWorks(1);
+        expect((await app.removals()).toSorted()).to.deep.equal(['left', 'replaced']);
+      }),
   );
 
   const drainsOnceListed = testOf(
@@ -103,7 +137,25 @@ describe('real applications with a persistent store that has no changelog', () =
   );
 
   describe('with default settings', () =>
-    concurrently([keeps('direct-dynamic', 'of a dynamic member', {}), keepsThroughGateway]));
+    concurrently([
+      keeps('direct-dynamic', 'of a dynamic member', {}),
+      keepsThroughGateway('gateway-dynamic', 'of a dynamic member', {}),
+    ]));
+
+  extendedSuite('without the library', () =>
+    concurrently([
+      keepsThroughGateway('gateway-static', 'of a static member', { isStatic: true }),
+      keepsThroughGateway('gateway-threads', 'with two threads each and a takeover timeout', {
+        ...withStandbys(TAKEOVER),
+        options: { stores: 'mixed', threads: 2, tasks: 4 },
+      }),
+      keepsThroughGateway('gateway-takeover', 'of a static member with a takeover timeout', {
+        ...withStandbys(TAKEOVER),
+        isStatic: true,
+      }),
+      pausesUntilListed,
+    ]),
+  );
 
   extendedSuite('with other members', () =>
     concurrently([

@@ -105,11 +105,11 @@ describe('the warm-ups of a group with a custom store', () => {
     }
   });
 
-  it('run if their number was set, or once the store is listed', () => {
+  it('run only once the store is listed, even if their number was set', () => {
     const listed = start(CUSTOM_REPORT);
     list(listed, 'shared');
     expect([start(CUSTOM_REPORT, EXPLICIT), listed].map((each) => scaleOut(each))).to.deep.equal([
-      2, 2,
+      0, 2,
     ]);
   });
 
@@ -146,6 +146,17 @@ describe('the warm-ups of a group with a custom store', () => {
   });
 });
 
+describe('the standbys of a group with a custom store', () => {
+  it('exist only while the store is listed, although their number was set', () => {
+    const fixture = start(CUSTOM_REPORT, { ...DEFAULTS, numStandbyReplicas: 1 }).start('B');
+    const counts = [[], ['shared'], []].map((names) => {
+      list(fixture, ...names);
+      return fixture.run('A', 'B').group.holders.standby.size;
+    });
+    expect(counts).to.deep.equal([0, 4, 0]);
+  });
+});
+
 describe('a static member that returns with a custom store before the next assignment', () => {
   /** Restarts B as a new process with the store, while the assignment interval runs. Returns the replicas in the response. */
   function restart(fixture: DrainFixture, changes: Partial<GroupSettings>): readonly string[] {
@@ -174,22 +185,24 @@ describe('a static member that returns with a custom store before the next assig
     expect(restart(scaledOut(LAG, DEFAULTS), {})).to.deep.equal(['[]', '[]', '[]']);
   });
 
-  it('inherits the replicas that an operator has allowed', () => {
+  it('inherits replicas only if the store is listed, whatever their numbers are set to', () => {
     const fixtures = [
       [scaledOut(0, { ...DEFAULTS, numStandbyReplicas: 1 }), {}],
       [scaledOut(LAG, EXPLICIT), {}],
+      [scaledOut(0, { ...DEFAULTS, numStandbyReplicas: 1 }), { movableStores: ['shared'] }],
       [scaledOut(LAG, DEFAULTS), { movableStores: ['shared'] }],
     ] as const;
     expect(fixtures.map(([fixture, changes]) => restart(fixture, changes))).to.deep.equal([
+      ['0:[2-3]', '[]', '[]'],
+      ['[]', '[]', '[]'],
       ['0:[2-3]', '0:[0-1]', '[]'],
-      ['[]', '[]', '0:[2-3]'],
       ['[]', '[]', '0:[2-3]'],
     ]);
   });
 });
 
 describe('balancing by load', () => {
-  it('is ruled out by an unmovable store, except for a custom one with warm-ups that were set', () => {
+  it('is ruled out by an unmovable store, whatever warm-ups were set', () => {
     const fixtures = [
       start(UNLOGGED_REPORT, EXPLICIT),
       start(CUSTOM_REPORT),
@@ -202,6 +215,6 @@ describe('balancing by load', () => {
     );
     const advice =
       'If the stores can be moved, list them with: headgate groups config g --set streams.movable.stores=';
-    expect(remedies).to.deep.equal([`${advice}counts`, `${advice}shared`, undefined]);
+    expect(remedies).to.deep.equal([`${advice}counts`, `${advice}shared`, `${advice}shared`]);
   });
 });

@@ -75,14 +75,21 @@ describe('the reported stores of a group', () => {
     expect(unmovableStores(fixture.group, fixture.coordinator.settings)).to.equal(stores);
   });
 
-  it('turn off only the default warm-ups, and only for a custom store', () => {
-    const explicit = { ...GROUP_SETTINGS, numWarmupReplicas: 2 };
-    const defaults = { ...explicit, drainWarmupsMax: 20 };
+  it('turn off standbys and warm-ups whatever is set, and only for a custom store', () => {
+    const explicit = { ...GROUP_SETTINGS, numWarmupReplicas: 2, numStandbyReplicas: 1 };
+    const defaults = { ...GROUP_SETTINGS, numWarmupReplicas: 2, drainWarmupsMax: 20 };
+    const none = { numStandbyReplicas: 0, numWarmupReplicas: 0, drainWarmupsMax: 0 };
     const { group } = groupOf(CUSTOM_REPORT);
-    expect(settingsForStores(group, defaults))
-      .to.equal(settingsForStores(group, defaults))
-      .and.deep.equal({ ...defaults, numWarmupReplicas: 0, drainWarmupsMax: 0 });
-    expect(settingsForStores(group, explicit)).to.equal(explicit);
+    for (const settings of [defaults, explicit]) {
+      expect(settingsForStores(group, settings))
+        .to.equal(settingsForStores(group, settings))
+        .and.deep.equal({ ...settings, ...none });
+    }
+    const takeovers = { ...explicit, takeoverTimeoutMs: 4_000 };
+    const timeouts = [takeovers, { ...takeovers, isStandbyOptional: true } as const].map(
+      (settings) => settingsForStores(group, settings).takeoverTimeoutMs,
+    );
+    expect(timeouts).to.deep.equal([0, 4_000]);
     expect(settingsForStores(groupOf(UNLOGGED_REPORT).group, defaults)).to.equal(defaults);
   });
 

@@ -30,7 +30,9 @@ import org.apache.kafka.streams.state.WindowBytesStoreSupplier;
  * <pre>
  * unlogged  counts in the persistent store "counts", which has no changelog
  * mixed     the same beside a logged store, so that its tasks can have standbys
- * custom    counts in the FolderStore "counts", in the folder "database" or else in the task's directory
+ * memory    counts in the store "counts", which is in memory and has no changelog
+ * custom    counts in the FolderStore "counts", in the folder "database" or else in the task's directory,
+ *           behind the "databaseCache" in "memory" or on "disk" if that is set
  * builtin   has every kind of Kafka's stores, see {@link #everyKind}
  * </pre>
  */
@@ -49,11 +51,13 @@ final class StoreCatalogue {
         String stores = text("stores");
         switch (stores) {
             case "unlogged" -> count(input, withoutChangelog());
+            case "memory" -> count(input, Materialized.<String, Long>as(Stores.inMemoryKeyValueStore("counts")).withLoggingDisabled());
             case "mixed" -> {
                 count(input, withoutChangelog());
                 input.groupByKey().count(Materialized.as("logged"));
             }
-            case "custom" -> count(input, Materialized.as(FolderStore.supplier("counts", options.has("database") ? Path.of(text("database")) : null)));
+            case "custom" -> count(input, Materialized.as(FolderStore.supplier("counts", options.has("database") ? Path.of(text("database")) : null,
+                options.path("databaseCache").asText())));
             case "builtin" -> everyKind(input);
             default -> throw new IllegalArgumentException("Unknown stores: " + stores);
         }

@@ -1,6 +1,7 @@
 /** Java instances that report their stores and restart with their disks, on a real shard with a fake clock. */
 
 import { expect } from 'chai';
+import { recordUnloggedStores } from '../../../machines/description/operations.ts';
 import type { CoordinatorSettings, GroupSettings } from '../../../machines/model/settings.ts';
 import { forEachTask, taskKeys } from '../../../machines/model/task-list.ts';
 import type { TaskOffset } from '../../../machines/model/tasks.ts';
@@ -28,6 +29,8 @@ export type Shape = {
   readonly settings?: Partial<GroupSettings>;
   readonly coordinator?: Partial<CoordinatorSettings>;
   readonly clientTags?: readonly KeyValue[];
+  /** The instances lack the library: they report nothing, describe the store `counts`, and leave when they stop. */
+  readonly isDescribed?: boolean;
 };
 
 /** How one run of a process differs from the shape. */
@@ -83,6 +86,7 @@ export class RestartingGroup {
       group.launch(process);
       await group.run(2_000);
     }
+    if (shape.isDescribed) await group.#describe();
     await group.settle();
     group.moves.length = 0;
     return group;
@@ -117,7 +121,7 @@ export class RestartingGroup {
         member: new SimulatedMember(memberId, uuidOf(process), run.topology ?? topology),
         clientId: `${run.clientId ?? process}-StreamThread-${number}-consumer`,
         instanceId: isStatic ? `${process}-${number}` : null,
-        clientTags: run.clientTags ?? clientTags,
+        clientTags: run.clientTags ?? (this.#shape.isDescribed ? [] : clientTags),
         restoresUntilMs: nowMs + (run.restoresForMs ?? 0),
         connectionId,
         dueMs: nowMs + (run.delayMs?.() ?? 0),
@@ -132,6 +136,8 @@ export class RestartingGroup {
       const { member, instanceId, connectionId } = thread;
       if (stop === 'clean' && instanceId !== null)
         await this.#send(thread, { ...member.leave(), memberEpoch: -2 });
+      else if (stop === 'clean' && this.#shape.isDescribed)
+        await this.#send(thread, member.leave());
       const closed = { memberId: member.memberId, connectionId, isClosedByClient: true };
       this.harness.router.connectionClosed(GROUP_ID, closed);
     }
@@ -163,6 +169,14 @@ export class RestartingGroup {
       if (isComplete && state === 'Stable' && offTarget.size === 0) return;
       expect(ms, `the time for which the group is ${state}`).to.be.below(900_000);
     }
+  }
+
+  async #describe(): Promise<void> {
+    const topology = this.stored.topology ?? expect.fail('The group has no topology');
+    const command = recordUnloggedStores(topology, [{ names: ['counts'], changelogs: 0 }]);
+    await this.harness.settle(
+      this.harness.router.decide(GROUP_ID, 'topology description', command),
+    );
   }
 
   async #load(settings: GroupSettings): Promise<void> {

@@ -21,6 +21,8 @@ export { bySeverity } from './finding-order.ts';
 
 export type DiagnosisInput = GroupView & {
   readonly settings: GroupSettings;
+  /** The standbys that each task would have if no custom store ruled them out. */
+  readonly askedStandbys?: number;
   readonly timers: Pick<InspectedShard['timers'], 'elapsedMs' | 'remainingMs'>;
   readonly topics: AdminDependencies['topics'];
   readonly limits: LimitsView | undefined;

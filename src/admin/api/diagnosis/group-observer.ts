@@ -10,13 +10,13 @@ import {
   SHARED_PROCESS_ADVICE,
   sharedProcessText,
 } from '../../../../machines/membership/shared-process.ts';
-import type { DescribedStores } from '../../../../machines/model/described-stores.ts';
+import type { Group } from '../../../../machines/model/group.ts';
 import type { Member } from '../../../../machines/model/member.ts';
 import { taskKeys } from '../../../../machines/model/task-list.ts';
 import { effectiveTopology } from '../../../../machines/topology/resolve-topology.ts';
 import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
 import type { ExpiringTable } from '../../../cluster/table-topics.ts';
-import { describeStores } from '../../../description/describe-stores.ts';
+import { storeNames } from '../../../description/describe-stores.ts';
 import { readCurrentDescription } from '../../../description/history.ts';
 import type { RetentionFailure } from '../../../gateway/placeholder/offset-retention.ts';
 import type { FailingInstance } from '../../../history/instance-failures.ts';
@@ -28,6 +28,7 @@ import {
   type AdminDependencies,
   type InspectedShard,
   type Outage,
+  settingsInEffect,
   shardFor,
 } from '../../dependencies.ts';
 import { findFailing } from './failing-instance.ts';
@@ -72,7 +73,7 @@ export type Observations = {
   readonly sharedProcesses?: SharedProcesses | undefined;
   readonly missingOutputs: readonly string[];
   /** Undefined without a current topology description. */
-  readonly stores?: DescribedStores | undefined;
+  readonly storeNames?: readonly string[] | undefined;
   readonly unsafeChangelogs: readonly ConfigMismatch[];
   readonly expiringTables?: readonly ExpiringTable[] | undefined;
   readonly retentionFailure?: RetentionFailure | undefined;
@@ -88,7 +89,8 @@ type Tracked = RecentMoves & {
   standbyWaits?: ReadonlyMap<string, StandbyWait> | undefined;
   sharedProcesses?: SharedProcesses | undefined;
   outputs?: OutputTopics | undefined;
-  stores?: DescribedStores | undefined;
+  /** The names hold only for the topology with which they were read. */
+  stores?: { readonly topology: Group['topology']; readonly names: readonly string[] } | undefined;
   /** The latest attempt, which may have failed. */
   outputCheck?: { readonly revision: string; readonly atMs: number } | undefined;
 };
@@ -167,9 +169,9 @@ export class GroupObserver {
       missingOutputs: isReplaced
         ? []
         : (outputs?.missing.filter((name) => !topics.view().topic(name)) ?? []),
-      stores:
+      storeNames:
         stores?.topology === group.topology && descriptionState(group) === 'stored'
-          ? stores
+          ? stores?.names
           : undefined,
       unsafeChangelogs: unsafeChangelogs(groupId),
       expiringTables: this.#deps.expiringTables?.(groupId),
@@ -260,7 +262,7 @@ export class GroupObserver {
     this.#noteDirectCommits(view);
     if (view.group.members.size > 0 || tracked.moves !== undefined)
       yield* updateMoves(view, tracked, this.of(view).tasks, nowMs);
-    const settings = this.#deps.settings.group(view.group.groupId);
+    const settings = settingsInEffect(view.group, this.#deps);
     tracked.standbyWaits = yield* standbyWaits(view, settings, tracked.standbyWaits, nowMs);
     tracked.load = yield* checkLoad(view, tracked.load, this.#deps);
     yield* this.#checkProcessIds(view, tracked);
@@ -368,7 +370,7 @@ export class GroupObserver {
     const read = async () => {
       const { groupId, topology } = group;
       const description = await readCurrentDescription(groupId, descriptions);
-      tracked.stores = description && topology && describeStores(groupId, topology, description);
+      tracked.stores = description && { topology, names: storeNames(description) };
       return description;
     };
     return checkOutputTopics(view, tracked.outputs, read, topics).then((outputs) => {

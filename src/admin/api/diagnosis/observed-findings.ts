@@ -2,7 +2,6 @@
 
 import { truncateList } from '../../../../machines/lib/truncate-list.ts';
 import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
-import { settingsForStores } from '../../../../machines/state/reported-stores.ts';
 import { repairCommand } from '../../../../machines/topology/changelog-demands.ts';
 import { REPLICATION_FACTOR } from '../../../client/fetch-topic-configs.ts';
 import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
@@ -103,9 +102,7 @@ export function missingStandbys(context: Context, observed: Observations): Draft
   const { standbyWaits, sinceMs } = observed;
   if (standbyWaits === undefined || nowMs - sinceMs < STARTUP_MS) return undefined;
   if (settings.numStandbyReplicas === 0) return undefined;
-  const hasFastReports =
-    context.behaviour.usesPlacementRules &&
-    settingsForStores(group, settings).numWarmupReplicas > 0;
+  const hasFastReports = context.behaviour.usesPlacementRules && settings.numWarmupReplicas > 0;
   // Where a lagging replica is not reported more often, a single report must not look lasting.
   const lastsMs = STANDBY_GAP_LASTS_MS + (hasFastReports ? 0 : settings.taskOffsetIntervalMs);
   const waits = [...standbyWaits].filter(([, wait]) => nowMs - wait.sinceMs >= lastsMs);

@@ -8,11 +8,17 @@ import type { Group, GroupState } from '../../../../machines/model/group.ts';
 import { ROLES } from '../../../../machines/model/tasks.ts';
 import { mapInSteps, type Work } from '../../../lib/time-slicer.ts';
 import { VERSION } from '../../../lib/version.ts';
-import { type AdminDependencies, handoverView, shardFor } from '../../dependencies.ts';
+import {
+  type AdminDependencies,
+  handoverView,
+  settingsInEffect,
+  shardFor,
+} from '../../dependencies.ts';
 import { diagnose } from '../diagnosis/diagnose.ts';
 import { withFailingReceivers } from '../diagnosis/failing-instance.ts';
 import { bySeverity, type DiagnosisInput } from '../diagnosis/finding.ts';
 import { groupVerdict } from '../diagnosis/group-verdict.ts';
+import { askedStandbys } from '../diagnosis/store-findings.ts';
 import type { Fingerprint } from '../live-updates.ts';
 import type { Diagnosis, GroupListResponse, GroupRow, OverviewResponse } from '../types.ts';
 import { drainView } from './drains.ts';
@@ -107,7 +113,7 @@ export class GroupViews {
       assignmentEpoch,
       topologyEpoch: topology?.epoch ?? null,
       assignor: coordinator.problem(groupId)?.assignor ?? null,
-      standbyReplicas: settings.group(groupId).numStandbyReplicas,
+      standbyReplicas: settingsInEffect(view.group, { settings }).numStandbyReplicas,
       assignors: ASSIGNORS,
       held,
       drains: yield* sortNaturally(drains, ({ name }) => name),
@@ -232,7 +238,8 @@ export class GroupViews {
       refusal: this.#dependencies.refusals?.latest(groupId, emptySinceMs),
       behaviour: this.#dependencies.behaviour,
       isStandalone: this.#dependencies.migrations === undefined,
-      settings: settings.group(groupId),
+      settings: settingsInEffect(view.group, { settings }),
+      askedStandbys: askedStandbys(view.group, settings),
       timers,
       limits,
       topics: this.#dependencies.topics,
