@@ -786,6 +786,20 @@ tests:
               summary: Group orders is at risk (blockedMove)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
+  - name: a custom store that turns off standbys names its group
+    interval: 1m
+    input_series:
+      - series: headgate_group_findings{group="orders",kind="unmovableStore",severity="warning"}
+        values: 1x10
+    alert_rule_test:
+      - alertname: HeadgateApplicationAtRisk
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, group: orders, kind: unmovableStore }
+            exp_annotations:
+              summary: Group orders is at risk (unmovableStore)
+              description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+
   - name: deleted input, a doubtful update and a failing instance warn, and are not critical
     interval: 1m
     input_series:

@@ -152,7 +152,7 @@ const VALID_VALUE_NOTES: Readonly<Record<string, string>> = {
   [STANDBY_REQUIRED]: '; the default is true. See [Standbys](../failures.md#standbys).',
   [LOAD_WINDOW]: '; the default is 0. See [Balancing by load](assignors.md#balancing-by-load).',
   [MOVABLE_STORES]:
-    "; none by default. These stores, which lack a changelog or are none of Kafka's, may be drained and warmed up.",
+    "; none by default. These stores, which lack a changelog or are none of Kafka's, may be drained and warmed up, and may have standbys.",
   [SILENCED_CAUSES]: '; none by default. See [Doubtful cases](diagnosis.md#doubtful-cases).',
   [ASSIGNOR_NAME]:
     ', or a name from `assignors.modules`; see [Assignors](assignors.md) for the default and how to choose',
