@@ -45,12 +45,13 @@ const TICKS_MAX = Object.keys(KEPT).length - 1;
 function killedQuietTask(isCompacted: boolean): Scenario {
   return async (app) => {
     await app.create(isCompacted ? EXPIRING : SHORT_RETENTION);
-    const first = await app.start('a', { unlogged: ['patient'] });
+    // Without transactional stores, exactly-once wipes a task whose store has just got a changelog.
+    const isWiped =
+      app.variant.guarantee === 'exactly_once_v2' && app.variant.config !== TRANSACTIONAL.config;
+    const first = await app.start('a', { unlogged: isWiped ? [] : ['patient'] });
     await app.write(KEPT);
     await app.currentRows(first);
     await app.close(first);
-    // Under exactly-once, Kafka wipes a task whose store has a changelog but no offset.
-    await app.close(await app.start('a'));
     const instance = await app.start('a', { jvm: await app.ownJvm() });
     const endMs = Date.now() + 2 * RETENTION_MS;
     await tickUntil(app, 'a compaction after the retention', async () => {
