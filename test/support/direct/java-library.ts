@@ -7,8 +7,18 @@ import { oracleEnvironment, projectRoot } from '../oracle.ts';
 export const LIBRARY_FOLDER = join(projectRoot, 'src/java');
 export const MAVEN_ENVIRONMENT = { MAVEN_OPTS: '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC' };
 
-/** Returns the jar of the Java library, after building it if it is missing or outdated. */
+let checkedJar: string | undefined;
+
+/**
+ * Returns the jar of the Java library. The first call builds it if it is missing or outdated. A
+ * later build would block the proxies that a running test has in this process.
+ */
 export function libraryJar(): string {
+  checkedJar ??= buildJar();
+  return checkedJar;
+}
+
+function buildJar(): string {
   const jar = join(LIBRARY_FOLDER, `target/headgate-streams-${VERSION}.jar`);
   const sources = readdirSync(join(LIBRARY_FOLDER, 'src/main'), {
     recursive: true,
@@ -21,7 +31,7 @@ export function libraryJar(): string {
       env: { ...oracleEnvironment, ...MAVEN_ENVIRONMENT },
       stdio: ['ignore', 2, 2],
     });
-    // Maven does not write an unchanged jar, so every later call would block the test with another build.
+    // Maven does not write an unchanged jar, so every later test process would build it again.
     const now = new Date();
     utimesSync(jar, now, now);
   }
