@@ -65,7 +65,8 @@ describe('stores that prevent drains, with default settings', function () {
 
   /** Pastes the command at the end of a line of `text` into a shell. */
   async function follow(text: string): Promise<void> {
-    const [command] = /headgate groups config .*$/m.exec(text) ?? expect.fail(text);
+    const [command] =
+      /headgate groups config \S+ --set '?streams\.movable.*$/m.exec(text) ?? expect.fail(text);
     const script = `headgate() { "$NODE" "$MAIN" "$@" --admin ${admin}; }; ${command}`;
     const env = { ...ambientEnvironment, NODE: process.execPath, MAIN: mainFile };
     const { stderr } = await promisify(execFile)('sh', ['-c', script], { env });
@@ -107,6 +108,30 @@ describe('stores that prevent drains, with default settings', function () {
     await follow((await groups('describe', 'reported')).out);
     await hasFindings('reported');
     expect(await groups('drain', 'reported', '--client-id', 'a')).to.include({ code: 0 });
+  });
+
+  it('raises a metric while a custom store turns off the standbys of a group config', async () => {
+    const options = { groupId: 'custom', reportedStores: { store: 'custom' } };
+    application = await new DrainApplication(address, options).start('a', 'b');
+    const config = await groups('config', 'custom', '--set', 'streams.num.standby.replicas=1');
+    expect(config.out).to.match(/standby\.replicas +1 +group \(not used; a custom store/);
+    const series = /^headgate_group_findings\{.*kind="unmovableStore".*severity="warning".*\} 1$/m;
+    const hasSeries = async () =>
+      series.test(await (await fetch(`http://${admin}/metrics`)).text());
+    await waitFor('the metric', async () => (await hasSeries()) || undefined);
+    expect(application.standbyCount('a')).to.equal(0);
+    await follow((await groups('describe', 'custom')).out);
+    await waitFor('standbys', async () => application?.standbyCount('a') === 3 || undefined);
+    await waitFor('the end of the metric', async () => !(await hasSeries()) || undefined);
+  });
+
+  it('says that a described store turns off a takeover timeout', async () => {
+    const options = { groupId: 'takeover', describedStores: ['store', 'cache'] };
+    application = await new DrainApplication(address, options).start('a');
+    const config = await groups('config', 'takeover', '--set', 'streams.takeover.timeout.ms=4000');
+    expect(config.out).to.match(
+      /takeover\.timeout\.ms +4000 +group \(not used; a store has no changelog\)/,
+    );
   });
 
   it('checks a listing against the description, and does not guess without one', async () => {
