@@ -35,6 +35,14 @@ final class ApplicationProperties {
         tag(RACK_AWARE_TAG, config.get(StreamsConfig.RACK_AWARE_ASSIGNMENT_TAGS_CONFIG)));
   }
 
+  /** Returns the {@code num.standby.replicas} in the result of {@link #tagsOf}, unless it is 0. */
+  static Optional<String> standbysIn(List<KeyValue> tags) {
+    return tags.stream()
+        .filter(tag -> tag.key().equals(STANDBYS_TAG) && !tag.value().equals("0"))
+        .map(KeyValue::value)
+        .findFirst();
+  }
+
   private static KeyValue tag(String key, Object value) {
     String text =
         value instanceof List<?> names

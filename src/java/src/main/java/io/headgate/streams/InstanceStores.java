@@ -33,6 +33,7 @@ final class InstanceStores {
             groupId,
             isExactlyOnce,
             survey.unlogged(),
+            survey.uninspectable(),
             survey.custom(),
             ApplicationProperties.tagsOf(config));
     copies =

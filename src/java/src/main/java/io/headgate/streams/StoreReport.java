@@ -4,6 +4,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.KeyValue;
@@ -25,6 +26,10 @@ final class StoreReport {
   private final String groupId;
   private final boolean isExactlyOnce;
   private final Set<String> unlogged;
+
+  /** The unlogged stores that are reported only because their layers cannot be inspected. */
+  private final Set<String> uninspectable;
+
   private final Set<String> custom;
   private final List<KeyValue> properties;
 
@@ -35,11 +40,13 @@ final class StoreReport {
       String groupId,
       boolean isExactlyOnce,
       Set<String> unlogged,
+      Set<String> uninspectable,
       Set<String> custom,
       List<KeyValue> properties) {
     this.groupId = groupId;
     this.isExactlyOnce = isExactlyOnce;
     this.unlogged = unlogged;
+    this.uninspectable = uninspectable;
     this.custom = custom;
     this.properties = properties;
   }
@@ -69,7 +76,7 @@ final class StoreReport {
         field == null ? List.of() : List.of(new String(field, StandardCharsets.UTF_8).split(","));
     if (!names.equals(movable)) {
       movable = names;
-      warnOfUnmovable();
+      describeUnmovable().ifPresent(text -> LOG.warn("[{}] {}", groupId, text));
     }
   }
 
@@ -80,17 +87,18 @@ final class StoreReport {
 
   /** Whether the instance's disk has the only copy of a store that must not be lost. */
   boolean hasOnlyCopy() {
-    return !unlogged.stream().allMatch(this::isMovable);
+    return hasUnmovable(unlogged);
   }
 
-  private void warnOfUnmovable() {
+  /** Returns the warning about the stores that Headgate has not listed as movable, if any. */
+  Optional<String> describeUnmovable() {
     List<String> causes = new ArrayList<>();
     List<String> conditions = new ArrayList<>();
     if (hasOnlyCopy()) {
       causes.add("a move would lose its stores without a changelog (" + unmovable(unlogged) + ")");
       conditions.add("such a store may be lost");
     }
-    if (!custom.stream().allMatch(this::isMovable)) {
+    if (hasUnmovable(custom)) {
       causes.add(
           "a warm-up would corrupt its custom stores ("
               + unmovable(custom)
@@ -98,27 +106,47 @@ final class StoreReport {
       conditions.add("each instance has its own copy of a custom store");
     }
     if (causes.isEmpty()) {
-      return;
+      return Optional.empty();
     }
+    List<String> sentences = new ArrayList<>();
+    sentences.add("This application cannot be drained, because " + String.join(", and ", causes));
+    if (hasUnmovable(uninspectable)) {
+      sentences.add(
+          "The library cannot inspect the layers of "
+              + unmovable(uninspectable)
+              + ", and so assumes that the rows are on the local disk");
+      conditions.set(0, "such a store may be lost or keeps its rows elsewhere");
+    }
+    if (hasUnmovable(custom)) {
+      sentences.add(
+          "The application gets no standbys or warm-ups"
+              + ApplicationProperties.standbysIn(properties)
+                  .map(count -> ", although it sets num.standby.replicas=" + count)
+                  .orElse(""));
+    }
+    sentences.add(describeRemedy(conditions));
+    return Optional.of(String.join(". ", sentences));
+  }
+
+  private String describeRemedy(List<String> conditions) {
     Set<String> names = new LinkedHashSet<>(movable);
     names.addAll(unlogged);
     names.addAll(custom);
-    String remedy =
-        String.format(
-            "If %s, allow drains with: headgate groups config %s --set %s",
-            String.join(" and ", conditions),
-            quoteForShell(groupId),
-            quoteForShell("streams.movable.stores=" + String.join(",", names)));
     // Kafka validates the name of a store only as a part of its changelog's name.
-    boolean isListable =
-        names.stream().allMatch(name -> !name.contains(",") && name.equals(name.trim()));
-    LOG.warn(
-        "[{}] This application cannot be drained, because {}. {}",
-        groupId,
-        String.join(", and ", causes),
-        isListable
-            ? remedy
-            : "streams.movable.stores cannot hold a name with a comma or outer spaces, so stop without a drain, or rename that store.");
+    if (names.stream().anyMatch(name -> name.contains(",") || !name.equals(name.trim()))) {
+      return "streams.movable.stores cannot hold a name with a comma or outer spaces, so stop"
+          + " without a drain, or rename that store.";
+    }
+    return String.format(
+        "If %s, allow %s with: headgate groups config %s --set %s",
+        String.join(" and ", conditions),
+        hasUnmovable(custom) ? "drains, standbys and warm-ups" : "drains",
+        quoteForShell(groupId),
+        quoteForShell("streams.movable.stores=" + String.join(",", names)));
+  }
+
+  private boolean hasUnmovable(Set<String> stores) {
+    return !stores.stream().allMatch(this::isMovable);
   }
 
   private String unmovable(Set<String> stores) {

@@ -73,7 +73,8 @@ final class ApplicationPropertiesTest {
 
   private static List<String> reportOf(Map<String, Object> config) {
     StoreReport report =
-        new StoreReport("app", false, Set.of(), Set.of(), ApplicationProperties.tagsOf(config));
+        new StoreReport(
+            "app", false, Set.of(), Set.of(), Set.of(), ApplicationProperties.tagsOf(config));
     return report.addTo(report.addTo(null)).stream()
         .map(tag -> tag.key() + "=" + tag.value())
         .toList();

@@ -65,7 +65,7 @@ abstract class RoutedClients {
       new CoordinatorRequestManager(new LogContext(), 100, 1_000, "app");
   final List<ClientResponse> responses = new ArrayList<>();
   final StoreReport stores =
-      new StoreReport("app", false, Set.of("counts"), Set.of("rows"), List.of());
+      new StoreReport("app", false, Set.of("counts"), Set.of(), Set.of("rows"), List.of());
   boolean isUnsubscribing;
 
   /** When the router last made the thread's commit due. */

@@ -7,9 +7,12 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.KeyValue;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.protocol.types.RawTaggedField;
 import org.apache.kafka.common.requests.StreamsGroupHeartbeatRequest;
@@ -35,7 +38,7 @@ final class StoreReportTest extends RoutedClients {
   void reportsExactlyOnceAlsoWithoutSuchStores() {
     assertEquals(
         List.of("headgate.processing.guarantee=exactly_once_v2"),
-        textOf(new StoreReport("app", true, Set.of(), Set.of(), List.of()).addTo(null)));
+        textOf(new StoreReport("app", true, Set.of(), Set.of(), Set.of(), List.of()).addTo(null)));
   }
 
   @Test
@@ -56,6 +59,58 @@ final class StoreReportTest extends RoutedClients {
     assertTrue(stores.isMovable("größe"));
     accept(1, 1, null);
     assertTrue(stores.hasOnlyCopy());
+  }
+
+  @Test
+  void warnsThatACustomStoreCostsTheStandbysThatTheApplicationAsksFor() {
+    assertEquals(
+        Optional.of(
+            """
+            This application cannot be drained, because a warm-up would corrupt its custom stores \
+            ("rows") if instances share a database. The application gets no standbys or warm-ups, \
+            although it sets num.standby.replicas=2. If each instance has its own copy of a custom \
+            store, allow drains, standbys and warm-ups with: \
+            headgate groups config app --set streams.movable.stores=other,rows\
+            """),
+        warningOf(Set.of(), Set.of("rows"), 2, "other"));
+  }
+
+  @Test
+  void namesNoPropertyIfTheApplicationAsksForNoStandbys() {
+    String warning = warningOf(Set.of(), Set.of("rows"), 0, "other").orElseThrow();
+    assertTrue(warning.contains("gets no standbys or warm-ups. If each instance"), warning);
+  }
+
+  @Test
+  void namesAStoreThatCannotBeInspectedAndLeavesTheStandbysOut() {
+    assertEquals(
+        Optional.of(
+            """
+            This application cannot be drained, because a move would lose its stores without a \
+            changelog ("counts"). The library cannot inspect the layers of "counts", and so assumes \
+            that the rows are on the local disk. If such a store may be lost or keeps its rows \
+            elsewhere, allow drains with: \
+            headgate groups config app --set streams.movable.stores=rows,counts\
+            """),
+        warningOf(Set.of("counts"), Set.of("rows"), 1, "rows"));
+  }
+
+  @Test
+  void warnsOfNothingOnceAllStoresAreMovable() {
+    assertEquals(Optional.empty(), warningOf(Set.of("counts"), Set.of("rows"), 1, "counts,rows"));
+  }
+
+  private static Optional<String> warningOf(
+      Set<String> uninspectable, Set<String> custom, int standbys, String movable) {
+    List<KeyValue> properties =
+        ApplicationProperties.tagsOf(Map.of("num.standby.replicas", standbys));
+    StoreReport report =
+        new StoreReport("app", false, uninspectable, uninspectable, custom, properties);
+    var response = new StreamsGroupHeartbeatResponseData().setMemberEpoch(1);
+    byte[] names = movable.getBytes(StandardCharsets.UTF_8);
+    response.unknownTaggedFields().add(new RawTaggedField(Tags.MOVABLE_STORES, names));
+    report.received(response);
+    return report.describeUnmovable();
   }
 
   @Test

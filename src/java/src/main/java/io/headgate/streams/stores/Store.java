@@ -21,7 +21,16 @@ final class Store {
   final Map<String, String> declaredConfigs;
 
   final boolean isPersistent;
+
+  /**
+   * Whether the application's own code decides where the rows are. A store without a changelog
+   * counts as Kafka's if one of Kafka's persistent stores is behind that code. With a changelog it
+   * does not, because a tracing layer looks like a shared database behind a cache on disk.
+   */
   final boolean isCustom;
+
+  /** Whether a persistent custom store without a changelog may hide one of Kafka's. */
+  final boolean isUninspectable;
 
   /** Whether the store's rows expire, so that its changelog may delete old records. */
   final boolean isWindowed;
@@ -41,8 +50,12 @@ final class Store {
     changelog = topology.storeToChangelogTopic().get(name);
     isChangelogInput = changelog != null && topology.sourceTopics().contains(changelog);
     declaredConfigs = changelog == null ? Map.of() : topicConfigs.getOrDefault(changelog, Map.of());
-    isPersistent = store.persistent();
-    isCustom = !new StoreLayers(store).areAllKafkas();
+    boolean hasOwnLayer = !new StoreLayers(store).areAllKafkas();
+    LayerSearch.Result inner =
+        hasOwnLayer && changelog == null ? LayerSearch.of(store) : LayerSearch.Result.ABSENT;
+    isPersistent = inner == LayerSearch.Result.FOUND || store.persistent();
+    isCustom = hasOwnLayer && inner != LayerSearch.Result.FOUND;
+    isUninspectable = isPersistent && inner == LayerSearch.Result.UNINSPECTABLE;
     isWindowed = store instanceof WindowStore || store instanceof SessionStore;
   }
 }

@@ -13,7 +13,8 @@ import org.apache.kafka.streams.processor.StateStore;
 
 /**
  * Looks through the layers, adapters and segments in which Kafka wraps a store. Each has the next
- * in a field. The fields are found by their values, so their names do not matter.
+ * in a field. The fields are found by their values, so their names do not matter. The walk stops at
+ * an application's own layer, behind which only {@link LayerSearch} looks.
  */
 final class StoreLayers {
   /** The prefix comes from a class, because a shaded jar can relocate the package. */
@@ -29,7 +30,7 @@ final class StoreLayers {
   }
 
   boolean areAllKafkas() {
-    return layers.stream().allMatch(StoreLayers::isKafkas);
+    return layers.stream().map(Object::getClass).allMatch(StoreLayers::isKafkas);
   }
 
   /** Returns the RocksDB databases of an initialized store. Segments are in ascending order. */
@@ -38,30 +39,40 @@ final class StoreLayers {
   }
 
   private void visit(Object layer) {
-    if (layer == null || !layers.add(layer) || !isKafkas(layer)) {
+    if (layer == null || !layers.add(layer) || !isKafkas(layer.getClass())) {
       return;
     }
     for (Object value : fieldValues(layer)) {
-      if (value instanceof StateStore || isSegments(value)) {
+      if (isLayer(value)) {
         visit(value);
       } else if (value instanceof Map<?, ?> segments && isSegments(layer)) {
         segments.values().stream().filter(StateStore.class::isInstance).forEach(this::visit);
-      } else if (isDatabase(value) && layer instanceof StateStore owner) {
+      } else if (layer instanceof StateStore owner && isDatabase(value)) {
         databases.add(new Database(owner, value));
       }
     }
   }
 
-  private static boolean isDatabase(Object object) {
-    return object != null && object.getClass().getName().equals("org.rocksdb.RocksDB");
+  private static boolean isLayer(Object value) {
+    return value instanceof StateStore || isSegments(value);
   }
 
-  private static boolean isKafkas(Object object) {
-    return object.getClass().getName().startsWith(KAFKA_PREFIX);
+  private static boolean isDatabase(Object value) {
+    return value != null && isDatabaseClass(value.getClass());
   }
 
-  private static boolean isSegments(Object object) {
-    return object != null && isKafkas(object) && object.getClass().getName().contains("Segments");
+  static boolean isDatabaseClass(Class<?> type) {
+    return type.getName().equals("org.rocksdb.RocksDB");
+  }
+
+  static boolean isKafkas(Class<?> type) {
+    return type.getName().startsWith(KAFKA_PREFIX);
+  }
+
+  static boolean isSegments(Object object) {
+    return object != null
+        && isKafkas(object.getClass())
+        && object.getClass().getName().contains("Segments");
   }
 
   private static List<Object> fieldValues(Object layer) {

@@ -53,13 +53,24 @@ public final class StoreSurvey {
   }
 
   /**
-   * Returns the names of Kafka's persistent stores without a changelog. A custom store without one
-   * usually keeps its rows elsewhere, and one in memory does not survive a restart anyway.
+   * Returns the names of the stores without a changelog that are or may be Kafka's persistent ones,
+   * whatever code surrounds them. Any other custom store without a changelog usually keeps its rows
+   * elsewhere, and a store in memory does not survive a restart anyway.
    *
    * @return the sorted names
    */
   public Set<String> unlogged() {
-    return namesInTasks(store -> store.changelog == null && store.isPersistent && !store.isCustom);
+    return namesInTasks(store ->
+        store.isUninspectable || store.changelog == null && store.isPersistent && !store.isCustom);
+  }
+
+  /**
+   * Returns those of the {@link #unlogged} stores whose layers cannot be inspected.
+   *
+   * @return the sorted names
+   */
+  public Set<String> uninspectable() {
+    return namesInTasks(store -> store.isUninspectable);
   }
 
   /**
