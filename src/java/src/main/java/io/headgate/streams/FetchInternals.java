@@ -5,6 +5,7 @@ import static io.headgate.streams.KafkaInternals.field;
 import static io.headgate.streams.KafkaInternals.forward;
 import static io.headgate.streams.KafkaInternals.proxy;
 import static io.headgate.streams.KafkaInternals.read;
+import static io.headgate.streams.KafkaInternals.signatureOf;
 import static io.headgate.streams.KafkaInternals.write;
 
 import io.headgate.streams.stores.FetchListener;
@@ -58,7 +59,7 @@ final class FetchInternals {
     InvocationHandler observer =
         (_, method, args) -> {
           Object result = forward(client, method, args);
-          if (method.getName().equals("poll") && listener.isListening()) {
+          if (signatureOf(method).equals("poll(long,long)") && listener.isListening()) {
             ((List<?>) result).forEach(response -> show((ClientResponse) response, listener));
           }
           return result;

@@ -12,8 +12,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.KafkaClient;
 import org.apache.kafka.clients.MetadataUpdater;
@@ -51,6 +53,8 @@ final class KafkaInternals {
 
   /** How many wrappers, such as those of a tracing library, may surround a client. */
   private static final int WRAPPERS_MAX = 6;
+
+  private static final Map<Method, String> SIGNATURES = new ConcurrentHashMap<>();
 
   private KafkaInternals() {}
 
@@ -204,6 +208,19 @@ final class KafkaInternals {
     write(descriptionUpdate, field(descriptionUpdate.getClass(), "topologyEpoch"), epoch);
   }
 
+  /**
+   * Returns a text such as {@code poll(long,long)}. A proxy selects the calls that it intercepts by
+   * this text, so that an overload that Kafka adds passes through unchanged.
+   */
+  static String signatureOf(Method method) {
+    return SIGNATURES.computeIfAbsent(
+        method,
+        key ->
+            Arrays.stream(key.getParameterTypes())
+                .map(Class::getSimpleName)
+                .collect(Collectors.joining(",", key.getName() + "(", ")")));
+  }
+
   /** Calls a method of a proxy on the object behind it. */
   static Object forward(Object target, Method method, Object[] args) throws Throwable {
     try {
@@ -226,7 +243,7 @@ final class KafkaInternals {
     Object updater = read(client, updaterField);
     InvocationHandler filter =
         (_, method, args) ->
-            method.getName().equals("handleServerDisconnect")
+            signatureOf(method).equals("handleServerDisconnect(long,String,Optional)")
                     && router.hidesDisconnect((String) args[1], ((Optional<?>) args[2]).isPresent())
                 ? null
                 : forward(updater, method, args);

@@ -60,10 +60,10 @@ final class ProducerRouter extends Router {
   @Override
   public Object invoke(Object proxy, Method method, Object[] args) throws Throwable {
     Object result = super.invoke(proxy, method, args);
-    return switch (method.getName()) {
-      case "ready" -> (Boolean) result && !holdsWrites();
-      case "pollDelayMs" -> holdsWrites() ? RETRY_MS : result;
-      case "inFlightRequestCount" -> (Integer) result + (args == null ? waitingCount() : 0);
+    return switch (KafkaInternals.signatureOf(method)) {
+      case "ready(Node,long)" -> (Boolean) result && !holdsWrites();
+      case "pollDelayMs(Node,long)" -> holdsWrites() ? RETRY_MS : result;
+      case "inFlightRequestCount()" -> (Integer) result + waitingCount();
       default -> result;
     };
   }

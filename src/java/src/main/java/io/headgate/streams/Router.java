@@ -65,18 +65,17 @@ abstract class Router implements InvocationHandler {
 
   @Override
   public Object invoke(Object proxy, Method method, Object[] args) throws Throwable {
-    return switch (method.getName()) {
-      case "send" -> {
+    return switch (KafkaInternals.signatureOf(method)) {
+      case "send(ClientRequest,long)" -> {
         send((ClientRequest) args[0], (Long) args[1]);
         yield null;
       }
-      case "poll" -> poll((Long) args[0], (Long) args[1]);
-      case "ready", "isReady" ->
+      case "poll(long,long)" -> poll((Long) args[0], (Long) args[1]);
+      case "ready(Node,long)", "isReady(Node,long)" ->
           isGroupCoordinator((Node) args[0])
               || (Boolean) KafkaInternals.forward(client, method, args);
-      case "hasInFlightRequests" ->
-          args == null && waitingCount() > 0
-              || (Boolean) KafkaInternals.forward(client, method, args);
+      case "hasInFlightRequests()" ->
+          waitingCount() > 0 || (Boolean) KafkaInternals.forward(client, method, args);
       default -> KafkaInternals.forward(client, method, args);
     };
   }

@@ -5,6 +5,7 @@ import static io.headgate.streams.KafkaInternals.field;
 import static io.headgate.streams.KafkaInternals.forward;
 import static io.headgate.streams.KafkaInternals.proxy;
 import static io.headgate.streams.KafkaInternals.read;
+import static io.headgate.streams.KafkaInternals.signatureOf;
 import static io.headgate.streams.KafkaInternals.write;
 
 import io.headgate.streams.stores.LocalCopies;
@@ -18,10 +19,13 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ListOffsetsResult;
 import org.apache.kafka.clients.consumer.Consumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.internals.StreamsRebalanceData;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.streams.KafkaStreams;
@@ -33,6 +37,7 @@ import org.apache.kafka.streams.processor.internals.ProcessorTopology;
 import org.apache.kafka.streams.processor.internals.StateDirectory;
 import org.apache.kafka.streams.processor.internals.StoreChangelogReader;
 import org.apache.kafka.streams.processor.internals.StreamThread;
+import org.apache.kafka.streams.processor.internals.Task;
 import org.apache.kafka.streams.processor.internals.TaskManager;
 import org.apache.kafka.streams.processor.internals.TopologyMetadata;
 import org.apache.kafka.streams.processor.internals.assignment.ReferenceContainer;
@@ -164,25 +169,27 @@ final class StateInternals {
     FetchInternals.listen(consumer, guard);
     InvocationHandler guardedConsumer =
         (_, method, args) -> {
-          switch (method.getName()) {
-            case "poll" -> {
-              return guard.poll(() -> consumer.poll((Duration) args[0]));
-            }
-            case "assign" -> guard.assigning((Collection<TopicPartition>) args[0]);
-            case "unsubscribe" -> guard.assigning(List.of());
-            case "seek" -> guard.seeking((TopicPartition) args[0], (Long) args[1]);
-            case "seekToBeginning" ->
-                ((Collection<TopicPartition>) args[0]).forEach(each -> guard.seeking(each, 0));
-            default -> {}
+          String call = signatureOf(method);
+          if (call.equals("poll(Duration)")) {
+            return guard.poll(() -> consumer.poll((Duration) args[0]));
           }
+          announce(guard, call, args, changelogs::containsKey);
           return forward(consumer, method, args);
         };
+    Predicate<TopicPartition> isActive =
+        partition ->
+            changelogs.containsKey(partition)
+                && managerOf.apply(partition).taskType() == Task.TaskType.ACTIVE;
     InvocationHandler guardedAdmin =
         (_, method, args) -> {
           Object result = forward(admin, method, args);
-          if (method.getName().equals("listOffsets")) {
-            guard.awaitLookups(
-                ((Map<TopicPartition, ?>) args[0]).keySet(), ((ListOffsetsResult) result).all());
+          if (signatureOf(method).equals("listOffsets(Map,ListOffsetsOptions)")) {
+            Set<TopicPartition> partitions = ((Map<TopicPartition, ?>) args[0]).keySet();
+            // Kafka expects a wait or an error only before it begins to restore active tasks.
+            // From release 4.4.1 on, it also asks for the ends of standbys, and catches nothing.
+            if (partitions.stream().allMatch(isActive.and(each -> !guard.isAssigned(each)))) {
+              guard.awaitLookups(partitions, ((ListOffsetsResult) result).all());
+            }
           }
           return result;
         };
@@ -191,5 +198,25 @@ final class StateInternals {
         field(reader.getClass(), "restoreConsumer"),
         proxy(Consumer.class, guardedConsumer));
     write(reader, field(reader.getClass(), "adminClient"), proxy(Admin.class, guardedAdmin));
+  }
+
+  /** Tells the guard what the restore consumer is about to do. The call itself stays unchanged. */
+  @SuppressWarnings("unchecked")
+  private static void announce(
+      RestoreGuard guard, String call, Object[] args, Predicate<TopicPartition> isRegistered) {
+    switch (call) {
+      case "assign(Collection)" ->
+          guard.assigning(
+              ((Collection<TopicPartition>) args[0]).stream().filter(isRegistered).toList());
+      case "unsubscribe()" -> guard.assigning(List.of());
+      case "seek(TopicPartition,long)" -> guard.seeking((TopicPartition) args[0], (Long) args[1]);
+      case "seek(TopicPartition,OffsetAndMetadata)" ->
+          guard.seeking((TopicPartition) args[0], ((OffsetAndMetadata) args[1]).offset());
+      case "seekToBeginning(Collection)" ->
+          ((Collection<TopicPartition>) args[0]).forEach(each -> guard.seeking(each, 0));
+      case "endOffsets(Collection)" -> guard.listingEnds();
+      case "position(TopicPartition)" -> guard.positioned();
+      default -> {}
+    }
   }
 }

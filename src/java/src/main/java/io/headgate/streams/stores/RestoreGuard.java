@@ -36,6 +36,11 @@ import org.apache.kafka.streams.processor.TaskId;
  * not answer. A standby has no such lookup, and stays paused instead. The guard then watches the
  * restoration for gaps. It rejects a copy with an {@link OffsetOutOfRangeException}, after which
  * Kafka closes the task and opens it again.
+ *
+ * <p>Before Kafka restores a window or session store, it can <em>probe</em> the changelog: it lists
+ * the end offsets, polls the last records for their timestamps, seeks to the first record that has
+ * not expired, and asks for that position. No store gets those records, and Kafka would take a
+ * rejection for a failed probe, so the guard does not judge the polls of a probe.
  */
 public final class RestoreGuard implements FetchListener {
   /**
@@ -58,6 +63,15 @@ public final class RestoreGuard implements FetchListener {
   /** The checks of the active tasks whose changelogs Kafka is about to assign. */
   private Map<TaskId, Check> prepared = Map.of();
 
+  private enum Phase {
+    /** The assignment has changed, and Kafka has not polled since. Only then can a probe begin. */
+    ASSIGNED,
+    PROBING,
+    RESTORING
+  }
+
+  private Phase phase = Phase.RESTORING;
+
   /**
    * Creates the guard of a restore consumer.
    *
@@ -75,6 +89,16 @@ public final class RestoreGuard implements FetchListener {
     this.consumer = consumer;
     this.offsetOfCopy = offsetOfCopy;
     this.openStore = openStore;
+  }
+
+  /**
+   * Says whether a changelog's check has already begun.
+   *
+   * @param partition any partition
+   * @return whether it restores a persistent store, and the consumer has it
+   */
+  public boolean isAssigned(TopicPartition partition) {
+    return readings.containsKey(partition);
   }
 
   /**
@@ -110,6 +134,7 @@ public final class RestoreGuard implements FetchListener {
    * @param partitions the new assignment
    */
   public void assigning(Collection<TopicPartition> partitions) {
+    phase = Phase.ASSIGNED;
     Set<TopicPartition> assigned = new HashSet<>(partitions);
     for (TopicPartition partition : Set.copyOf(readings.keySet())) {
       if (!assigned.remove(partition)) {
@@ -141,6 +166,20 @@ public final class RestoreGuard implements FetchListener {
     if (reading != null) {
       reading.soughtOffset = offset;
       reading.finder = null;
+    }
+  }
+
+  /** Follows the consumer's lookup of end offsets, with which a probe begins. */
+  public void listingEnds() {
+    if (phase == Phase.ASSIGNED) {
+      phase = Phase.PROBING;
+    }
+  }
+
+  /** Follows Kafka's request for a position, with which a probe ends. */
+  public void positioned() {
+    if (phase == Phase.PROBING) {
+      phase = Phase.ASSIGNED;
     }
   }
 
@@ -192,6 +231,10 @@ public final class RestoreGuard implements FetchListener {
   }
 
   ConsumerRecords<byte[], byte[]> poll(Supplier<ConsumerRecords<byte[], byte[]>> poll, long nowMs) {
+    if (phase == Phase.PROBING) {
+      return poll.get();
+    }
+    phase = Phase.RESTORING;
     repeatFailedLookups();
     checkIdleCopies(nowMs);
     readings.forEach(this::applyLookup);

@@ -140,6 +140,22 @@ class RestoreGuardTest {
   }
 
   @Test
+  void ignoresAGapThatOnlyKafkasProbeOfAWindowStoreReads() throws Exception {
+    instance.writeStampedCopy("rows", 0, OLD_MS);
+    assign(ROWS);
+    guard.listingEnds();
+    seek(ROWS, 102);
+    offer(ROWS, 102, 107);
+    assertEquals(List.of(102L, 107L), poll());
+    seek(ROWS, 107);
+    guard.positioned();
+    offer(ROWS, 107);
+    assertEquals(List.of(107L), poll());
+    offer(ROWS, 109);
+    assertRejects(ROWS);
+  }
+
+  @Test
   void rewindsTheOtherTasksWhoseRecordsARejectionDiscards() throws Exception {
     instance.writeStampedCopy("rows", 0, OLD_MS);
     instance.writeStampedCopy("rows", 1, OLD_MS);
