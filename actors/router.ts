@@ -42,6 +42,7 @@ import type {
 import { heartbeatErrorResponse } from '../machines/state/commands.ts';
 import type { DecisionContext, GroupDecision } from '../machines/state/decision.ts';
 import { DecisionBuilder } from '../machines/state/decision-builder.ts';
+import { settingsForStores } from '../machines/state/reported-stores.ts';
 import type { ClosedConnection } from '../machines/takeover/closed-connections.ts';
 import { decideDeniedUpdate } from '../machines/topology/guard-update.ts';
 import { DrainRouter } from './drain-router.ts';
@@ -420,7 +421,8 @@ export class Router implements GroupCoordinator {
       return undefined;
     }
     const { behaviour, settings } = this.#options;
-    return problemOf(view, configured, { behaviour, settings: settings.group(groupId) });
+    const inEffect = settingsForStores(view.group, settings.group(groupId));
+    return problemOf(view, configured, { behaviour, settings: inEffect });
   }
 
   groupIds(): readonly string[] {

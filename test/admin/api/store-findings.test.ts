@@ -66,7 +66,7 @@ describe('the finding about stores that prevent drains', () => {
         'info unmovableStore: the group cannot be drained, because its store "seen" has no changelog, so a move would lose it',
       ]);
       expect(observed.advice).to.deep.equal([
-        `An instance that stops keeps its tasks, which pause until it returns or its session ends. That protects a store on disk, but the topology description does not show whether a store is only in memory. If such a store may be lost, allow drains with: ${COMMAND}seen`,
+        `An instance that stops keeps its tasks, which pause until it returns with its disk or its session ends. That protects a store on disk, but the topology description does not show whether a store is only in memory. If such a store may be lost, allow drains with: ${COMMAND}seen`,
       ]);
     }
   });

@@ -103,13 +103,14 @@ describe('real applications with a persistent store that has no changelog', () =
         await app.close('b');
         await app.settled(2);
         expect(await app.removals()).to.deep.equal([]);
+        // Without a store on disk, Kafka Streams keeps no process id, so this start is a new process.
         await app.start('b');
-        await app.waitFor('the return', async () => (await app.removals()).length > 0);
+        await app.waitFor('a removal', async () => (await app.removals()).length > 0);
         await app.headgate(...movableCommandIn(finding));
         await app.findingsOnStores(0);
         expect(await app.terminate('a', a)).to.match(/safe to stop/i);
         await app.everyMemberWorks(1);
-        expect((await app.removals()).toSorted()).to.deep.equal(['left', 'replaced']);
+        expect((await app.removals()).toSorted()).to.deep.equal(['left', 'sessionTimeout']);
       }),
   );
 

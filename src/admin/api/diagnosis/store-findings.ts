@@ -45,7 +45,7 @@ export function unmovableStore(context: Context): Draft | undefined {
   const isDescribed = !hasStoreReports(group) && behaviour.restartRemovesMember;
   if (!behaviour.drains && !isDescribed) return undefined;
   const effect = isDescribed
-    ? 'An instance that stops keeps its tasks, which pause until it returns or its session ends. That protects a store on disk, but the topology description does not show whether a store is only in memory.'
+    ? 'An instance that stops keeps its tasks, which pause until it returns with its disk or its session ends. That protects a store on disk, but the topology description does not show whether a store is only in memory.'
     : 'Tasks therefore pause when their instance stops.';
   return {
     kind: 'unmovableStore',
