@@ -1,5 +1,7 @@
 /** What direct mode must make of each scenario, with the library's default settings. */
 
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'chai';
 import {
   type Case,
@@ -13,7 +15,7 @@ import {
   rowsIn,
   staysStale,
 } from './expectations.ts';
-import type { Variant } from './rows-application.ts';
+import { rowsOf, type Variant } from './rows-application.ts';
 import {
   abortBeforeFullStop,
   abortDuringFullStop,
@@ -167,6 +169,30 @@ export const RECREATED_TWICE: Case = {
     return outcome;
   },
   expectation: (app, outcome) => expectRestored(app, outcome),
+};
+export const FOUR_RESETS: Case = {
+  name: 'four-resets',
+  title: 'keeps only the first and the latest copy of four resets',
+  variant: { partitions: 1 },
+  async scenario(app) {
+    await app.create({});
+    for (let reset = 1; reset <= 4; reset++) {
+      const instance = await app.start('a');
+      await app.write(rowsOf('row', 10, `before reset ${reset}`));
+      await app.currentRows(instance);
+      await app.close(instance);
+      await deleteChangelogs(app, 'reset');
+    }
+    return returnToCopy(app);
+  },
+  async expectation(app, { rows, expected }) {
+    expectRows(rows.plain, expected, 'plain');
+    const folder = join(app.folderOn('a'), 'headgate-set-aside');
+    const copies = readdirSync(folder).map((name) => rowsIn(app, [join(folder, name)]));
+    expect(await Promise.all(copies)).to.have.deep.members(
+      [1, 4].map((reset) => rowsOf('row', 10, `before reset ${reset}`)),
+    );
+  },
 };
 
 export const FULL_STOP: Case = {

@@ -47,6 +47,7 @@ describe('the local copies of real applications', () => {
     ...underBoth([cases.OLD_STANDBY, cases.OLD_WARMUP, cases.EMPTIED_BATCH]),
   ];
   const recreated = [
+    ...tests([cases.FOUR_RESETS]),
     ...tests([cases.SHORTER_CHANGELOG], EXACTLY_ONCE),
     ...underBoth([cases.LONGER_CHANGELOG, cases.EMPTY_CHANGELOG, cases.RECREATED_TWICE]),
     ...underBoth([cases.RECREATED_GLOBAL_TABLE, cases.SHORTER_EVERY_KIND]),

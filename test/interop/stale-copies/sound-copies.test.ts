@@ -1,6 +1,6 @@
 /** Copies that the classic protocol continues with the right rows. The library must continue them too. */
 
-import { readdirSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -11,12 +11,11 @@ import {
   expectRows,
   expectVerdicts,
   isSetAside,
-  rowsIn,
   testOf,
   type Verdict,
   withApplication,
 } from './expectations.ts';
-import { RowsApplication, rowsOf, type Store, type Variant } from './rows-application.ts';
+import { RowsApplication, type Store, type Variant } from './rows-application.ts';
 import {
   compactionWithinRetention,
   DELETED,
@@ -205,30 +204,6 @@ describe('a sound copy of a real application', () => {
         variant: { stores: ['global'] },
         scenario: recreatedChangelog('accept-loss', 0),
         expectation: isSetAside,
-      }),
-      testOf(site, {
-        name: 'four-resets',
-        title: 'is set aside only for the first and the latest of four resets',
-        variant: { partitions: 1 },
-        async scenario(app) {
-          await app.create({});
-          for (let reset = 1; reset <= 4; reset++) {
-            const instance = await app.start('a');
-            await app.write(rowsOf('row', 10, `before reset ${reset}`));
-            await app.currentRows(instance);
-            await app.close(instance);
-            await deleteChangelogs(app, 'reset');
-          }
-          return returnToCopy(app);
-        },
-        async expectation(app, { rows, expected }) {
-          expectRows(rows.plain, expected, 'plain');
-          const folder = join(app.folderOn('a'), 'headgate-set-aside');
-          const copies = readdirSync(folder).map((name) => rowsIn(app, [join(folder, name)]));
-          expect(await Promise.all(copies)).to.have.deep.members(
-            [1, 4].map((reset) => rowsOf('row', 10, `before reset ${reset}`)),
-          );
-        },
       }),
     ]),
   );
