@@ -39,7 +39,9 @@ final class StampSampler {
   private static final long FIRST_INTERVAL_MAX_MS = 60_000;
 
   private static final class Schedule {
+    /** Null for a global store, whose offset Kafka records too rarely for a flush to help. */
     final StateStore store;
+
     boolean hasSample;
     long dueAtMs;
     CompletableFuture<Changelog> lookup;
@@ -133,7 +135,7 @@ final class StampSampler {
         if (!schedule.hasSample) {
           schedule.hasSample = true;
           delayMs = Math.min(delayMs, FIRST_INTERVAL_MAX_MS);
-        } else if (changelog.mayLoseTombstones() && !store.isCustom) {
+        } else if (schedule.store != null && !store.isCustom && changelog.mayLoseTombstones()) {
           flush.accept(new Copy(survey.taskOf(partition), store.name), schedule.store);
         }
       }
@@ -155,10 +157,9 @@ final class StampSampler {
   }
 
   private boolean openGlobal(TopicDescription topic) {
-    StateStore store = survey.globalStore(survey.storeOf(topic.name()).name);
     topic
         .partitions()
-        .forEach(info -> opened(new TopicPartition(topic.name(), info.partition()), store));
+        .forEach(info -> opened(new TopicPartition(topic.name(), info.partition()), null));
     return globalTopics.remove(topic.name());
   }
 }
