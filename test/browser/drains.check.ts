@@ -124,7 +124,7 @@ describe('drains in the console', () => {
     application = await new DrainApplication(server.address(), options).start('a', 'b');
     const command = "headgate groups config orders --set 'streams.movable.stores=<b>seen'";
     await page.goto(server.url('/#/groups/orders/overview'));
-    await see(page.getByLabel('Diagnosis'), 'no changelog for its store "<b>seen"');
+    await see(page.getByLabel('Diagnosis'), 'its store "<b>seen" has no changelog');
     await see(page, command);
     await expectAccessible(page, 'unmovable-store');
     await select('i-a');
