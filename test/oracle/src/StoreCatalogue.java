@@ -1,4 +1,6 @@
 import com.fasterxml.jackson.databind.JsonNode;
+import java.lang.reflect.InvocationTargetException;
+import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
@@ -22,6 +24,7 @@ import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.SessionBytesStoreSupplier;
 import org.apache.kafka.streams.state.StoreSupplier;
 import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.TimestampedBytesStore;
 import org.apache.kafka.streams.state.WindowBytesStoreSupplier;
 
 /**
@@ -33,6 +36,7 @@ import org.apache.kafka.streams.state.WindowBytesStoreSupplier;
  * memory    counts in the store "counts", which is in memory and has no changelog
  * custom    counts in the FolderStore "counts", in the folder "database" or else in the task's directory,
  *           behind the "databaseCache" in "memory" or on "disk" if that is set
+ * traced    counts in the persistent store "counts" behind a layer of the application, with a changelog if "logged" is set
  * builtin   has every kind of Kafka's stores, see {@link #everyKind}
  * </pre>
  */
@@ -58,6 +62,10 @@ final class StoreCatalogue {
             }
             case "custom" -> count(input, Materialized.as(FolderStore.supplier("counts", options.has("database") ? Path.of(text("database")) : null,
                 options.path("databaseCache").asText())));
+            case "traced" -> {
+                Materialized<String, Long, KeyValueStore<Bytes, byte[]>> store = Materialized.as(traced(Stores.persistentTimestampedKeyValueStore("counts")));
+                count(input, options.path("logged").asBoolean() ? store : store.withLoggingDisabled());
+            }
             case "builtin" -> everyKind(input);
             default -> throw new IllegalArgumentException("Unknown stores: " + stores);
         }
@@ -65,6 +73,27 @@ final class StoreCatalogue {
 
     private static Materialized<String, Long, KeyValueStore<Bytes, byte[]>> withoutChangelog() {
         return Materialized.<String, Long, KeyValueStore<Bytes, byte[]>>as("counts").withLoggingDisabled();
+    }
+
+    /** Adds a layer that passes every call on, as one for tracing does. */
+    private static KeyValueBytesStoreSupplier traced(KeyValueBytesStoreSupplier supplier) {
+        return new KeyValueBytesStoreSupplier() {
+            @Override public String name() { return supplier.name(); }
+            @Override public String metricsScope() { return supplier.metricsScope(); }
+
+            @SuppressWarnings("unchecked")
+            @Override public KeyValueStore<Bytes, byte[]> get() {
+                KeyValueStore<Bytes, byte[]> store = supplier.get();
+                Class<?>[] types = {KeyValueStore.class, TimestampedBytesStore.class};
+                return (KeyValueStore<Bytes, byte[]>) Proxy.newProxyInstance(getClass().getClassLoader(), types, (proxy, method, args) -> {
+                    try {
+                        return method.invoke(store, args);
+                    } catch (InvocationTargetException e) {
+                        throw e.getCause();
+                    }
+                });
+            }
+        };
     }
 
     private void count(KStream<String, String> input, Materialized<String, Long, KeyValueStore<Bytes, byte[]>> store) {

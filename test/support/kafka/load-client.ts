@@ -17,6 +17,11 @@ type Line = {
   readonly from?: number;
   readonly to?: number;
   readonly at?: number;
+  /** The offset of the last record that a standby has loaded. */
+  readonly offset?: number;
+  /** The tasks of an instance, and the id of its application. */
+  readonly threads?: readonly { readonly active: readonly string[] }[];
+  readonly group?: string;
 };
 
 /** Runs the commands of `test/oracle/src/LoadClient.java`, or those of `RowsClient.java`. */
