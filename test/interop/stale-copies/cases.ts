@@ -106,7 +106,6 @@ export const KILLED: Case = {
     expectVerdicts(app, []);
   },
 };
-export const KILLED_GLOBAL_TABLE = vary(KILLED, 'global', 'of a global table', GLOBAL);
 export const KILLED_EVERY_KIND = vary(KILLED, 'kinds', 'of every kind of store', EVERY_KIND);
 /** A checkpoint file keeps the older offset, whatever the library flushes. */
 export const KILLED_WITH_CHECKPOINT: Case = {
@@ -115,6 +114,13 @@ export const KILLED_WITH_CHECKPOINT: Case = {
   expectation: isDiscarded,
   variant: { version: '4.2.2' },
 };
+/** Kafka records a global store's offset only every 10,000 records. */
+export const KILLED_GLOBAL_TABLE = vary(
+  KILLED_WITH_CHECKPOINT,
+  'global',
+  'of a global table',
+  GLOBAL,
+);
 /** The library flushes nothing, and Kafka Streams may wipe the task before the library sees it. */
 export const KILLED_EXACTLY_ONCE: Case = {
   ...KILLED_WITH_CHECKPOINT,

@@ -17,7 +17,7 @@ import org.apache.kafka.streams.processor.TaskId;
 
 /**
  * Stamps the open copies, and adds samples to their stamps. It never waits for the brokers. Each
- * sample but the first also has its store flushed, so that a kill leaves a copy that a sample
+ * sample but the first also has a task's store flushed, so that a kill leaves a copy that a sample
  * covers.
  *
  * <p>A task's stamps are written by the stream thread that has locked the task. Only that thread

@@ -9,7 +9,6 @@ import java.util.TreeSet;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.streams.processor.StateStore;
 import org.apache.kafka.streams.processor.TaskId;
 import org.apache.kafka.streams.processor.internals.ProcessorTopology;
 
@@ -22,8 +21,6 @@ public final class StoreSurvey {
 
   /** The persistent stores that have a changelog, by its name. Only these leave a stale copy. */
   private final Map<String, Store> byChangelog = new HashMap<>();
-
-  private final Map<String, StateStore> globalStores = new HashMap<>();
 
   /**
    * Surveys a topology whose stores have not been initialized.
@@ -41,7 +38,6 @@ public final class StoreSurvey {
     if (global != null) {
       int id = GLOBAL.subtopology();
       global.globalStateStores().forEach(s -> add(new Store(s, id, global, Map.of())));
-      global.globalStateStores().forEach(store -> globalStores.put(store.name(), store));
     }
   }
 
@@ -105,11 +101,6 @@ public final class StoreSurvey {
   Copy copyOf(TopicPartition changelog) {
     TaskId task = taskOf(changelog);
     return new Copy(task, task.equals(GLOBAL) ? storeOf(changelog.topic()).name : null);
-  }
-
-  /** Returns a global store itself, of which Kafka builds only one. */
-  StateStore globalStore(String name) {
-    return globalStores.get(name);
   }
 
   List<Store> persistentStoresOf(TaskId task) {
