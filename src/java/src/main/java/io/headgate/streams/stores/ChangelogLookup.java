@@ -99,7 +99,9 @@ final class ChangelogLookup {
     String topicId = id == null || id.equals(Uuid.ZERO_UUID) ? null : id.toString();
     CopyStamp stamp = inputStamps.get(partition);
     CompletableFuture<Boolean> isRecreatedEmpty =
-        stamp != null && stamp.isOfAnotherTopic(topicId) ? isEmpty(topic) : known(false);
+        stamp != null && stamp.isOfAnotherTopic(topicId)
+            ? end.thenCompose(offset -> offset == 0 ? mayBeEmpty(topic) : known(false))
+            : known(false);
     return CompletableFuture.allOf(start, end, limit, config, isRecreatedEmpty)
         .thenApply(_ ->
             new Changelog(
@@ -114,13 +116,15 @@ final class ChangelogLookup {
 
   /**
    * Asks about all partitions, because one is also empty if no row of a loaded table falls into it.
+   * Another partition's failure must not stop this task, so the topic then counts as empty.
    */
-  private CompletableFuture<Boolean> isEmpty(TopicDescription topic) {
+  private CompletableFuture<Boolean> mayBeEmpty(TopicDescription topic) {
     Set<TopicPartition> all =
         IntStream.range(0, topic.partitions().size())
             .mapToObj(index -> new TopicPartition(topic.name(), index))
             .collect(Collectors.toSet());
     return orNull(admin.listOffsets(specs(all, OffsetSpec.latest())).all())
+        .exceptionally(_ -> null)
         .thenApply(
             ends -> ends == null || ends.values().stream().allMatch(end -> end.offset() == 0));
   }

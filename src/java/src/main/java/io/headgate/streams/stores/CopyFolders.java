@@ -36,6 +36,8 @@ final class CopyFolders {
   private static final Pattern MARK =
       Pattern.compile(MARK_PREFIX + "(" + GLOBAL_NAME + "|\\d{1,9}_\\d{1,9})(?:-(.+))?");
 
+  private static final List<String> FILE_SUFFIXES = List.of("", ".position", ".position.tmp");
+
   private final Path root;
   private final StoreSurvey survey;
   private final StampFiles stamps;
@@ -58,9 +60,8 @@ final class CopyFolders {
         Copy copy = new Copy(task, mark.group(2));
         condemned.add(copy);
         LOG.warn(
-            "{} is discarded and restored, because an earlier attempt to {} it was interrupted.",
-            copy.describe(root),
-            copy.isWhole() ? "discard" : "flush or discard");
+            "{} is discarded and restored, because an earlier attempt to discard it was interrupted.",
+            copy.describe(root));
       }
     }
   }
@@ -85,20 +86,11 @@ final class CopyFolders {
 
   void condemn(Copy copy) {
     try {
-      mark(copy);
+      Files.write(markOf(copy), new byte[0]);
     } catch (IOException e) {
       LOG.warn("Cannot write {}. The copy is discarded without that mark.", markOf(copy), e);
     }
     condemned.add(copy);
-  }
-
-  /** Makes the next start discard a copy. */
-  void mark(Copy copy) throws IOException {
-    Files.write(markOf(copy), new byte[0]);
-  }
-
-  void unmark(Copy copy) throws IOException {
-    Files.deleteIfExists(markOf(copy));
   }
 
   /** Deletes each condemned copy that no thread has open, and keeps all threads out meanwhile. */
@@ -133,7 +125,7 @@ final class CopyFolders {
       for (Path entry : doomed) {
         Utils.delete(entry.toFile());
       }
-      unmark(copy);
+      Files.deleteIfExists(markOf(copy));
     } catch (IOException | IllegalArgumentException e) {
       throw new ProcessorStateException(
           "Cannot discard the stale copy in " + directory + ". Delete it, and restart.", e);
@@ -158,13 +150,15 @@ final class CopyFolders {
   }
 
   /**
-   * A store's files have its name, alone or with a suffix such as {@code .position}. The longest
-   * name decides between the stores "a" and "a.b". A file of no current store stays.
+   * A store's files have its name, alone or with one of Kafka's suffixes. The longest name decides
+   * between the stores "a" and "a.position". Any other file stays, because it may belong to a store
+   * of an earlier topology, or to one that an application's own layer has named.
    */
   private boolean belongsToLoggedStore(Copy copy, Path entry) {
-    String name = entry.getFileName() + ".";
+    String name = entry.getFileName().toString();
     return survey.persistentStoresOf(copy.task()).stream()
-        .filter(store -> name.startsWith(store.name + "."))
+        .filter(
+            store -> FILE_SUFFIXES.stream().anyMatch(suffix -> name.equals(store.name + suffix)))
         .max(Comparator.comparing(store -> store.name.length()))
         .filter(store -> store.changelog != null && copy.contains(store))
         .isPresent();

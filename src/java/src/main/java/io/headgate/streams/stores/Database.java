@@ -2,7 +2,13 @@ package io.headgate.streams.stores;
 
 import java.io.File;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
 import org.apache.kafka.streams.processor.StateStore;
+import org.rocksdb.ColumnFamilyHandle;
+import org.rocksdb.FlushOptions;
 import org.rocksdb.RocksDB;
 import org.rocksdb.RocksDBException;
 
@@ -16,6 +22,8 @@ import org.rocksdb.RocksDBException;
  * @param handle the database, which is a {@link RocksDB}
  */
 record Database(StateStore monitor, Object handle) {
+  static final byte[] OFFSETS_FAMILY = "offsets".getBytes(StandardCharsets.UTF_8);
+
   private static final long ROOM_MARGIN_BYTES = 16 << 20;
 
   private interface Query {
@@ -28,6 +36,27 @@ record Database(StateStore monitor, Object handle) {
     query(database -> database.getLiveFiles(true).files.size());
   }
 
+  /** Writes the rows, but not the column family in which Kafka keeps the offsets. */
+  void flushRows() throws IOException {
+    query(database -> {
+      List<ColumnFamilyHandle> families = new ArrayList<>();
+      for (Object value : StoreLayers.accessorFields(monitor)) {
+        if (value instanceof ColumnFamilyHandle family
+            && !Arrays.equals(family.getName(), OFFSETS_FAMILY)) {
+          families.add(family);
+        }
+      }
+      try (FlushOptions options = new FlushOptions()) {
+        database.flush(options, families.stream().distinct().toList());
+      }
+      return families.size();
+    });
+  }
+
+  long unflushedBytes() throws IOException {
+    return query(database -> database.getAggregatedLongProperty("rocksdb.size-all-mem-tables"));
+  }
+
   boolean isCompacting() throws IOException {
     return query(database -> database.getLongProperty("rocksdb.num-running-compactions")) > 0;
   }
@@ -36,10 +65,9 @@ record Database(StateStore monitor, Object handle) {
    * Throws if the folder is full, read-only or deleted. After a failed flush, RocksDB rejects every
    * write, which would stop a thread that could have continued in memory.
    */
-  void requireRoomToFlush() throws IOException {
+  void requireRoom(long bytes) throws IOException {
     query(database -> {
       File folder = new File(database.getName());
-      long bytes = database.getAggregatedLongProperty("rocksdb.size-all-mem-tables");
       if (!folder.canWrite() || folder.getUsableSpace() < bytes + ROOM_MARGIN_BYTES) {
         throw new IOException(folder + " is missing, read-only or nearly full");
       }

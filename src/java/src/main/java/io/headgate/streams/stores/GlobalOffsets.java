@@ -70,8 +70,6 @@ final class GlobalOffsets {
 
   /** A class of its own, because an application without RocksDB stores may lack that library. */
   private static final class OffsetsColumnFamily {
-    private static final byte[] NAME = "offsets".getBytes(StandardCharsets.UTF_8);
-
     static long read(Path database, TopicPartition partition) throws IOException {
       RocksDB.loadLibrary();
       List<ColumnFamilyHandle> handles = new ArrayList<>();
@@ -83,7 +81,7 @@ final class GlobalOffsets {
                   database.toString(),
                   List.of(
                       new ColumnFamilyDescriptor(RocksDB.DEFAULT_COLUMN_FAMILY, family),
-                      new ColumnFamilyDescriptor(NAME, family)),
+                      new ColumnFamilyDescriptor(Database.OFFSETS_FAMILY, family)),
                   handles)) {
         byte[] value =
             db.get(handles.get(1), partition.toString().getBytes(StandardCharsets.UTF_8));

@@ -87,8 +87,8 @@ public final class LocalCopies {
     stamps = new StampFiles(root, survey);
     lookUp = partitions -> new ChangelogLookup(admin, groupId, survey, stamps, partitions);
     folders = new CopyFolders(root, survey, stamps, directory.lock(), directory.owners());
-    BiConsumer<Copy, StateStore> flush =
-        guarantee == Guarantee.EXACTLY_ONCE ? (_, _) -> {} : new StoreFlusher(folders)::request;
+    boolean mayFlush = guarantee != Guarantee.EXACTLY_ONCE && StoreFlusher.savesOffsets();
+    BiConsumer<Copy, StateStore> flush = mayFlush ? new StoreFlusher()::request : (_, _) -> {};
     sampler = new StampSampler(survey, stamps, directory.owners(), admin, lookUp, flush);
     setAside = new SetAsideCopies(root);
     folders.sweep();

@@ -2,6 +2,7 @@ package io.headgate.streams.stores;
 
 import io.headgate.streams.Headgate;
 import java.io.IOException;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -21,16 +22,13 @@ import org.slf4j.LoggerFactory;
  * Compaction has removed records that it has yet to read, so it would be discarded with its task.
  *
  * <p>A window or session store has a database for each segment, and Kafka continues the store from
- * the offset in the newest one. That offset must never reach the disk before the rows that it
- * covers in the other segments. The flusher therefore holds the monitor of the newest segment,
- * without which Kafka cannot advance its offset, and flushes that segment last. A kill between two
- * segments can still leave them at different offsets, so a mark then makes the next start restore
- * the store.
+ * the offset in one of them. An offset must therefore never reach the disk before the rows that it
+ * covers in all segments. The flusher writes the rows of every segment first, and then the offsets.
+ * Meanwhile it holds the monitor of the oldest segment, with which each of Kafka's commits begins.
  */
 final class StoreFlusher {
   private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
 
-  private final CopyFolders folders;
   private final Set<Copy> queued = ConcurrentHashMap.newKeySet();
 
   /** Its thread ends when it is idle, so it needs no shutdown. */
@@ -43,8 +41,10 @@ final class StoreFlusher {
           new LinkedBlockingQueue<>(),
           Thread.ofPlatform().daemon().name("headgate-store-flusher").factory());
 
-  StoreFlusher(CopyFolders folders) {
-    this.folders = folders;
+  /** Whether a flush saves a store's offset. Kafka 4.2 keeps that in a checkpoint file instead. */
+  static boolean savesOffsets() {
+    return Arrays.stream(StateStore.class.getMethods())
+        .anyMatch(method -> method.getName().equals("committedOffset"));
   }
 
   /** Queues the flush of a store, unless it is queued already. */
@@ -62,8 +62,8 @@ final class StoreFlusher {
     try {
       List<Database> databases = new StoreLayers(store).databases();
       if (!databases.isEmpty()) {
-        synchronized (databases.getLast().monitor()) {
-          flushUpTo(databases.getLast(), copy, store);
+        synchronized (databases.getFirst().monitor()) {
+          flushFrom(databases.getFirst(), copy, store);
         }
       }
     } catch (IOException | RuntimeException e) {
@@ -75,28 +75,28 @@ final class StoreFlusher {
     }
   }
 
-  private void flushUpTo(Database newest, Copy copy, StateStore store) throws IOException {
-    // Kafka may have added a segment, or closed the store, before this thread got the monitor.
+  private static void flushFrom(Database oldest, Copy copy, StateStore store) throws IOException {
+    // Kafka may have changed the segments, or closed the store, before this thread got the monitor.
     List<Database> databases = new StoreLayers(store).databases();
-    if (databases.isEmpty() || !databases.getLast().equals(newest)) {
+    if (databases.isEmpty() || !databases.getFirst().equals(oldest)) {
       return;
     }
+    long bytes = 0;
     for (Database database : databases) {
       // A flush can have to wait for a compaction, which follows a flush of RocksDB's own.
       if (database.isCompacting()) {
         return;
       }
-      database.requireRoomToFlush();
+      bytes += database.unflushedBytes();
     }
-    boolean isSegmented = databases.size() > 1;
-    if (isSegmented) {
-      folders.mark(copy);
+    for (Database database : databases) {
+      database.requireRoom(bytes);
+    }
+    for (Database database : databases) {
+      database.flushRows();
     }
     for (Database database : databases) {
       database.flush();
-    }
-    if (isSegmented) {
-      folders.unmark(copy);
     }
     LOG.debug("Flushed the store \"{}\".", copy.storeName());
   }

@@ -53,6 +53,15 @@ final class StoreLayers {
     }
   }
 
+  /** Returns what the accessors of a database's layer hold, which includes its column families. */
+  static List<Object> accessorFields(StateStore layer) {
+    return fieldValues(layer).stream()
+        .filter(value -> value != null && isKafkas(value.getClass()))
+        .filter(value -> value.getClass().getName().endsWith("Accessor"))
+        .flatMap(accessor -> fieldValues(accessor).stream())
+        .toList();
+  }
+
   private static boolean isLayer(Object value) {
     return value instanceof StateStore || isSegments(value);
   }

@@ -37,7 +37,7 @@ final class CopyFoldersTest {
           "0_1/rocksdb/a.b.c/CURRENT",
           "0_1/windows/windows.0/CURRENT");
 
-  /** The stores without a changelog, a store of an earlier topology, and another task. */
+  /** The stores without a changelog, stores that the topology does not name, and another task. */
   private static final Set<String> OTHERS =
       Set.of(
           "0_1/rocksdb/a.b/CURRENT",
@@ -45,6 +45,7 @@ final class CopyFoldersTest {
           "0_1/rocksdb/versions.latestValues/CURRENT",
           "0_1/rocksdb/versions.segments/CURRENT",
           "0_1/rocksdb/former/CURRENT",
+          "0_1/rocksdb/a.inner/CURRENT",
           "0_1/.headgate/app-former-changelog-1",
           "0_2/rocksdb/a/CURRENT");
 
@@ -113,7 +114,7 @@ final class CopyFoldersTest {
     Set<String> expected = files();
     expected.removeAll(
         Set.of("0_1/.headgate/app-a-changelog-1", "0_1/rocksdb/a/CURRENT", "0_1/a.position"));
-    start().mark(new Copy(TASK, "a"));
+    start().condemn(new Copy(TASK, "a"));
     start().sweep();
     assertEquals(expected, files());
     assertEquals(Map.of(other, 7L), checkpoint.read());

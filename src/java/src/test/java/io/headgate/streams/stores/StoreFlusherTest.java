@@ -27,7 +27,6 @@ import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.Stores;
 import org.apache.kafka.streams.state.WindowStore;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -38,14 +37,8 @@ final class StoreFlusherTest {
 
   @TempDir private Path root;
 
-  private StoreFlusher flusher;
+  private final StoreFlusher flusher = new StoreFlusher();
   private StateStore store;
-
-  @BeforeEach
-  void createFlusher() throws Exception {
-    flusher =
-        new StoreFlusher(new FakeInstance(root, false, FakeInstance.store("rows")).copies.folders);
-  }
 
   @AfterEach
   void closeStore() {
@@ -79,29 +72,35 @@ final class StoreFlusherTest {
   }
 
   @Test
-  void flushesTheSegmentsInAscendingOrderAndLeavesNoMark() throws Exception {
+  void flushesEverySegment() throws Exception {
     openTwoSegments();
     List<Database> segments = new StoreLayers(store).databases();
     assertEquals(
         List.of("rows.0", "rows.1800000"), segments.stream().map(s -> s.monitor().name()).toList());
     flusher.flush(COPY, store);
     assertEquals(2, tableFiles());
-    assertEquals(List.of(root.resolve("0_0")), CopyFolders.list(root));
   }
 
   @Test
-  void flushesNoSegmentWithoutTheMark() throws Exception {
+  void flushesNoSegmentIfOneHasNoRoom() throws Exception {
     openTwoSegments();
-    Files.createDirectory(root.resolve("headgate-discard-0_0-rows"));
+    Utils.delete(root.resolve("0_0/rows/rows.1800000").toFile());
     flusher.flush(COPY, store);
     assertEquals(0, tableFiles());
   }
 
   @Test
-  void flushesNoSegmentWhileKafkaCommitsInTheNewest() throws Exception {
+  void findsTheColumnFamilyOfTheRowsInATimestampedStore() throws Exception {
+    open(Stores.persistentTimestampedKeyValueStore("rows").get()).put(KEY, new byte[9]);
+    new StoreLayers(store).databases().getFirst().flushRows();
+    assertEquals(1, tableFiles());
+  }
+
+  @Test
+  void flushesNoSegmentWhileKafkaBeginsACommit() throws Exception {
     openTwoSegments();
     CompletableFuture<Void> flush;
-    synchronized (new StoreLayers(store).databases().getLast().monitor()) {
+    synchronized (new StoreLayers(store).databases().getFirst().monitor()) {
       flush = CompletableFuture.runAsync(() -> flusher.flush(COPY, store));
       Thread.sleep(200);
       assertEquals(0, tableFiles());
