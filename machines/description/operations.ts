@@ -7,8 +7,9 @@ import type { DescriptionEvent } from '../charts/description-machine.ts';
 import { canDeleteGroup } from '../charts/group-machine.ts';
 import type { UnloggedStores } from '../model/described-stores.ts';
 import { ApiError } from '../model/errors.ts';
-import type { GroupEntry } from '../model/group.ts';
+import type { Group, GroupEntry } from '../model/group.ts';
 import type { Topology } from '../model/topology.ts';
+import type { GroupTransientState } from '../model/transient-state.ts';
 import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { writeGroupMetadata } from '../state/group-metadata.ts';
@@ -41,6 +42,18 @@ export function validatePush(
     }
     return topology;
   });
+}
+
+/**
+ * Whether a member could find its stores again after a restart. It must be static or a Java client, which
+ * alone has a watched connection. Any other member's tasks move when it stops, so a drain costs it nothing.
+ */
+export function keepsTasksThroughRestart(
+  view: { readonly group: Group; readonly transient: GroupTransientState } | undefined,
+  memberId: string,
+): boolean {
+  const isStatic = typeof view?.group.members.get(memberId)?.instanceId === 'string';
+  return isStatic || view?.transient.members.get(memberId)?.connection !== undefined;
 }
 
 /**

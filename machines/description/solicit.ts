@@ -11,6 +11,8 @@ const FIRST_VERSION_WITH_PUSH = 1;
 const RENEWAL_INTERVAL_MS = 30_000;
 /** Leaves time to ask a second member after the first back-off. */
 const RENEWAL_TIMEOUT_MS = 60_000;
+/** A member that is asked may stop before it answers, and the latest request may still be answered. */
+const REQUESTS_BEFORE_FORGETTING = 3;
 
 /**
  * Returns whether the response asks the member for a description. Asking starts the back-off, so
@@ -18,11 +20,17 @@ const RENEWAL_TIMEOUT_MS = 60_000;
  */
 export function solicitPush(builder: DecisionBuilder, member: Member, client: Client): boolean {
   const { coordinator, nowMs } = builder.context;
-  if (coordinator.storesDescriptions !== true) return false;
+  if (coordinator.storesDescriptions !== true) {
+    // No description could correct the stores any more.
+    if (builder.group.unloggedStores?.length)
+      writeGroupMetadata(builder, { unloggedStores: undefined });
+    return false;
+  }
   const { topologyEpoch } = member;
   if (topologyEpoch < 0 || topologyEpoch !== builder.group.topology?.epoch) return false;
-  invalidateIfNotRenewed(builder);
-  if (client.apiVersion < FIRST_VERSION_WITH_PUSH) return false;
+  const canPush = client.apiVersion >= FIRST_VERSION_WITH_PUSH;
+  invalidateIfNotRenewed(builder, canPush);
+  if (!canPush) return false;
   renewIfStoresUnknown(builder);
   if (nowMs < (builder.transient.pendingPush?.solicitAtMs ?? nowMs)) return false;
   return sendDescriptionEvent(builder, 'HEARTBEAT');
@@ -61,11 +69,12 @@ export function renewAfterDeparture(builder: DecisionBuilder, memberId: string):
   builder.updateTransient({ pendingPush: { attempts: 0, solicitAtMs } });
 }
 
-/** A release that does not keep `Group.unloggedStores` may have stored the description, or dropped that field. */
+/** A release that does not keep `Group.unloggedStores` may have received the description, or dropped that field. */
 function renewIfStoresUnknown(builder: DecisionBuilder): void {
   const { group, transient, context } = builder;
   if (group.unloggedStores !== undefined || transient.pendingPush !== undefined) return;
-  if (context.behaviour.topologyUpdates && descriptionState(group) === 'stored')
+  const state = descriptionState(group);
+  if (context.behaviour.topologyUpdates && (state === 'stored' || state === 'refused'))
     builder.updateTransient({ pendingPush: { attempts: 0, solicitAtMs: 0 } });
 }
 
@@ -73,10 +82,11 @@ function renewIfStoresUnknown(builder: DecisionBuilder): void {
  * Invalidates a stored description that the members do not replace, because they are too old to push
  * or have pushing disabled. A heartbeat starts the timeout, so an empty group keeps its description.
  *
- * The group forgets its stores without a changelog at the same time. It keeps them until then even if
- * its topology has changed, because the first assignment of the new topology precedes the push.
+ * The group forgets its stores without a changelog only once its members have had the chance to push.
+ * It keeps them until then even if its topology has changed, because the first assignment of the new
+ * topology precedes the push.
  */
-function invalidateIfNotRenewed(builder: DecisionBuilder): void {
+function invalidateIfNotRenewed(builder: DecisionBuilder, canPush: boolean): void {
   const { group, transient, context } = builder;
   const { pendingPush } = transient;
   if (pendingPush === undefined) return;
@@ -87,8 +97,11 @@ function invalidateIfNotRenewed(builder: DecisionBuilder): void {
     const invalidateAtMs = Math.max(context.nowMs, pendingPush.solicitAtMs) + RENEWAL_TIMEOUT_MS;
     builder.updateTransient({ pendingPush: { ...pendingPush, invalidateAtMs } });
   } else if (context.nowMs >= pendingPush.invalidateAtMs) {
+    const forgets =
+      hasOldStores && (!canPush || pendingPush.attempts >= REQUESTS_BEFORE_FORGETTING);
+    if (!isStored && !forgets) return;
     if (isStored) sendDescriptionEvent(builder, 'INVALIDATED');
-    if (hasOldStores) writeGroupMetadata(builder, { unloggedStores: undefined });
+    if (forgets) writeGroupMetadata(builder, { unloggedStores: undefined });
     builder.explain('The topology description may be outdated, and no member has sent a new one');
   }
 }

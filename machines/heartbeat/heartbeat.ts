@@ -8,6 +8,7 @@ import {
 import { ownsOnlyAssigned, rejectUnknownState, validateMemberEpoch } from '../membership/epoch.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { classifyJoin, type JoinKind } from '../membership/join.ts';
+import { releaseForTopology } from '../membership/kept-members.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { removePredecessor } from '../membership/predecessor.ts';
 import { dropDuplicateReplicas } from '../membership/process-change.ts';
@@ -113,7 +114,8 @@ export function decideHeartbeat(
  * The checks that can end a join run in this order:
  *
  * 1. `awaitPatterns` is first, because it needs a builder without records.
- * 2. `recognizeRestart` asks for a retry until it is known whether the join inherits a member's tasks.
+ * 2. `releaseForTopology` asks for a retry after it has removed members that had asked to leave.
+ *    `recognizeRestart` asks for a retry until it is known whether the join inherits a member's tasks.
  *    `awaitStaticPredecessor`, `awaitAbsentCanary` and `awaitFullStop` ask for one where `classifyJoin`
  *    or the check of the topology epoch would reject the join, which stops a Java thread.
  * 3. `requestRepetition` or `confirmSuccessor`, depending on the kind of join, keeps a late request
@@ -140,6 +142,8 @@ function decideJoin(
       : new DecisionBuilder(entry, context);
   const search = awaitPatterns(builder, request);
   if (search !== undefined) return search;
+  const release = releaseForTopology(builder, request);
+  if (release !== undefined) return release;
   const awaitAbsent = (): HeartbeatDecision | undefined =>
     awaitAbsentCanary(builder, request, client) ?? awaitFullStop(builder, request, client);
   // A challenge would extend the very sessions whose end such a join awaits.
@@ -156,7 +160,10 @@ function decideJoin(
   if (join.kind === 'rejoin' || join.kind === 'resume') {
     const repetition = requestRepetition(builder, join.member, request, client);
     if (repetition !== undefined) return repetition;
-    builder.updateMemberTransient(join.member.memberId, { hasRejoined: true });
+    builder.updateMemberTransient(join.member.memberId, {
+      hasRejoined: true,
+      hasAskedToLeave: false,
+    });
   } else {
     const repetition = confirmSuccessor(builder, request, client);
     if (repetition !== undefined) return repetition;

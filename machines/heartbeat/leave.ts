@@ -1,6 +1,7 @@
 import { vouchForThreads } from '../membership/drain-succession.ts';
 import { requireGroup, requireMember } from '../membership/find-member.ts';
 import { cancelDeferral } from '../membership/forget-member.ts';
+import { releaseForShutdown } from '../membership/kept-members.ts';
 import { handleRemovalEvent } from '../membership/remove-member.ts';
 import { leaveTemporarily } from '../membership/static-member.ts';
 import { ApiError } from '../model/errors.ts';
@@ -46,6 +47,7 @@ export function decideLeave(
     });
   }
   recordShutdownRequest(builder, request);
+  if (builder.transient.shutdownRequestedBy !== undefined) releaseForShutdown(builder, member);
   const isKept = keepsMember(builder, member, client);
   if (isLateLeave(builder, request, client)) {
     // The leave may be genuine, so no running task moves to the member before its next heartbeat.
@@ -54,7 +56,7 @@ export function decideLeave(
       `Ignored a leave of ${member.memberId}, which may be late: it came on a closed connection, or on another one than its heartbeats`,
     );
   } else if (isKept && member.instanceId === null) {
-    builder.updateMemberTransient(member.memberId, { heard: undefined });
+    builder.updateMemberTransient(member.memberId, { heard: undefined, hasAskedToLeave: true });
     builder.explain(
       `${member.memberId} asked to leave, but keeps its tasks until its session ends, because a store has no changelog`,
     );
@@ -66,6 +68,8 @@ export function decideLeave(
   } else {
     vouchForThreads(builder, member);
     leaveTemporarily(builder, member);
+    if (request.memberEpoch !== STATIC_LEAVE_EPOCH)
+      builder.updateMemberTransient(member.memberId, { hasAskedToLeave: true });
     builder.explain(
       `${member.memberId}${LEFT_TEMPORARILY}instance ${member.instanceId} keeps its tasks`,
     );

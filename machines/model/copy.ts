@@ -148,6 +148,7 @@ export function copyMemberTransient(
     successorConnectionIds: state.successorConnectionIds,
     challenge: state.challenge,
     hasRejoined: state.hasRejoined,
+    hasAskedToLeave: state.hasAskedToLeave,
     libraryRoute: state.libraryRoute,
     commitsInTransactions: state.commitsInTransactions,
     acknowledged: state.acknowledged,

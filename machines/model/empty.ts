@@ -98,6 +98,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
   successorConnectionIds: undefined,
   challenge: undefined,
   hasRejoined: undefined,
+  hasAskedToLeave: undefined,
   libraryRoute: undefined,
   commitsInTransactions: undefined,
   acknowledged: true,

@@ -98,6 +98,8 @@ export type MemberTransientState = {
   readonly challenge?: { readonly state: 'open' | 'answered'; readonly atMs: number } | undefined;
   /** Whether the member has joined again while it was in the group. */
   readonly hasRejoined?: boolean | undefined;
+  /** Whether the member has asked to leave for good, and stays only for a store without a changelog. */
+  readonly hasAskedToLeave?: boolean | undefined;
   /** How the member reaches the brokers, if its last heartbeat came from the Java library. */
   readonly libraryRoute?: 'direct' | 'gateway' | undefined;
   /** Whether the member's last commit through a gateway was transactional. Undefined before the first. */

@@ -6,6 +6,7 @@ import {
 import {
   beginDeletion,
   type DescriptionCommand,
+  keepsTasksThroughRestart,
   recordEvent,
   recordUnloggedStores,
   validatePush,
@@ -69,7 +70,9 @@ export class TopologyDescriptions implements DescriptionService, DescriptionRead
       throw new ApiError('INVALID_REQUEST', 'The group id and the member id must not be empty');
     const topology = await this.#decide(groupId, validatePush(memberId, topologyEpoch));
     const description = fromWire(topologyDescription);
-    const stores = findUnloggedStores(groupId, topology, description);
+    const stores = keepsTasksThroughRestart(this.#groups.view(groupId), memberId)
+      ? findUnloggedStores(groupId, topology, description)
+      : [];
     await this.#decide(groupId, recordUnloggedStores(topology, stores));
     const storing = this.#exclusively(groupId, async () => {
       await this.#refuseIfTooLarge(groupId, memberId, topology, description);

@@ -353,6 +353,61 @@ describe('a process whose topology description shows a store without a changelog
     expect(group.stored.state).to.equal('Empty');
   });
 
+  describe('and whose topology changes after it has asked to leave', () => {
+    const rows = (id: string) =>
+      subtopology(id, {
+        sourceTopics: ['in'],
+        stateChangelogTopics: [topicInfo('app-rows-changelog')],
+      });
+    const other = (id: string) => subtopology(id, { sourceTopics: ['other'] });
+    const FIRST = topology(rows('0'));
+    const APPENDED = topology(rows('0'), other('1'));
+    const INSERTED = topology(other('0'), rows('1'));
+    const topics = { in: 6, other: 2, 'app-rows-changelog': 6 };
+    const start = () =>
+      RestartingGroup.start({
+        topology: FIRST,
+        topics,
+        threads: { a: 1, b: 1 },
+        isDescribed: true,
+      });
+
+    for (const [change, next] of [
+      ['an appended subtopology', APPENDED],
+      ['an inserted subtopology', INSERTED],
+      ['an inserted subtopology with the next epoch', { ...INSERTED, epoch: 1 }],
+    ] as const) {
+      it(`starts at once after a full stop, with ${change}`, async () => {
+        const group = await start();
+        for (const process of ['a', 'b']) await group.stop(process, 'clean');
+        for (const process of ['a', 'b']) group.launch(process, { topology: next });
+        await group.run(15_000);
+        expect([group.errors, group.activeTasks('a', 'b').length]).to.deep.equal([[], 8]);
+      });
+    }
+
+    for (const epoch of [0, 1]) {
+      it(`replaces a stopped canary at once by the former topology with epoch ${epoch}`, async () => {
+        const group = await start();
+        await group.stop('b', 'clean');
+        group.launch('b', { topology: { ...APPENDED, epoch: 1 } });
+        await group.run(60_000);
+        await group.stop('b', 'clean');
+        group.launch('b', { topology: { ...FIRST, epoch } });
+        await group.run(15_000);
+        expect([group.errors, group.activeTasks('a', 'b').length]).to.deep.equal([[], 6]);
+      });
+    }
+
+    it('stays when a join is refused because of a running member', async () => {
+      const group = await start();
+      await group.stop('b', 'clean');
+      group.launch('c', { topology: INSERTED });
+      await group.run(5_000);
+      expect([group.errors.length > 0, group.stored.members.size]).to.deep.equal([true, 2]);
+    });
+  });
+
   it('leaves at once if the store is listed as movable', async () => {
     const group = await RestartingGroup.start({
       ...DESCRIBED,

@@ -7,7 +7,7 @@ import { writeGroupMetadata } from '../../machines/state/group-metadata.ts';
 import { describeStores, findUnloggedStores } from '../../src/description/describe-stores.ts';
 import { fromWire } from '../../src/description/wire-format.ts';
 import { DrainRequests } from '../../src/gateway/direct/drain-requests.ts';
-import { joinHeartbeat, someClient } from '../support/actors/harness.ts';
+import { Harness, joinHeartbeat, someClient } from '../support/actors/harness.ts';
 import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { UNLOGGED_REPORT } from '../support/machines/store-reports.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
@@ -64,6 +64,7 @@ describe('a group whose members do not report their stores', () => {
     stores: readonly string[] | undefined,
     fields: Partial<HeartbeatRequest> = {},
     movableStores?: readonly string[],
+    isJava = true,
   ): Promise<void> {
     fixture = new DescriptionFixture();
     fixture.settings = { numWarmupReplicas: 2, ...(movableStores && { movableStores }) };
@@ -72,7 +73,8 @@ describe('a group whose members do not report their stores', () => {
     for (const id of ['A', 'B', 'C']) {
       const instanceId = id === 'C' ? null : `i-${id}`;
       const join = { ...joinHeartbeat('g', id, stateless), processId: id, instanceId, ...fields };
-      expect((await fixture.harness.heartbeat(join)).error).to.equal('NONE');
+      const client = { ...someClient, ...(isJava && { connectionId: 1 }) };
+      expect((await fixture.harness.heartbeat(join, client)).error).to.equal('NONE');
     }
     if (stores !== undefined) await push(...stores);
   }
@@ -124,6 +126,19 @@ describe('a group whose members do not report their stores', () => {
     await leave('C', { shutdownApplication: true });
     for (const id of ['A', 'B']) await leave(id, { instanceId: `i-${id}` });
     expect(fixture.router.view('g')?.group.state).to.equal('Empty');
+  });
+
+  it('ends a request for a shutdown without waiting for a member that has asked to leave', async () => {
+    await start(['counts']);
+    await leave('C');
+    for (const id of ['A', 'B'])
+      await leave(id, { instanceId: `i-${id}`, shutdownApplication: true });
+    expect(fixture.router.view('g')?.group.state).to.equal('Empty');
+  });
+
+  it('drains a dynamic member that is no Java client, whose restart it could not recognize', async () => {
+    await start(['counts'], { instanceId: null }, undefined, false);
+    expect(await drain('C')).to.equal('accepted');
   });
 
   it('refuses a drain in a heartbeat too', async () => {
@@ -178,9 +193,25 @@ describe('a group whose members do not report their stores', () => {
     await fixture.join('D', { epoch: 1 });
     await fixture.isAsked('D');
     expect(await drain()).to.contain('"counts"');
+    // A member that stops before it answers must not make the group forget its stores.
     await fixture.advance(100_000);
     await fixture.isAsked('D');
+    expect(await drain()).to.contain('"counts"');
+    for (let round = 0; round < 2; round++) {
+      await fixture.advance(100_000);
+      await fixture.isAsked('D');
+    }
     expect(await drain()).to.equal('accepted');
+  });
+
+  it('forgets its stores when descriptions are turned off', async () => {
+    await start(['counts']);
+    const coordinator = { storesDescriptions: false };
+    const harness = await new Harness({ recordLog: fixture.log, coordinator }).start();
+    const stored = () => harness.router.view('g')?.group;
+    expect(stored()?.unloggedStores).to.have.length(1);
+    await harness.heartbeat(idleHeartbeat('g', 'C', stored()?.members.get('C')?.memberEpoch ?? 0));
+    expect(stored()?.unloggedStores).to.equal(undefined);
   });
 
   it('refuses drains while the description is being renewed', async () => {
@@ -204,18 +235,24 @@ describe('a group whose members do not report their stores', () => {
     expect(fixture.calls).to.deep.equal(['set g']);
   });
 
-  it('asks once for a description that an earlier release has stored', async () => {
-    await start([]);
-    const forget = fixture.router.decide('g', 'topology description', (entry, context) => {
-      const builder = new DecisionBuilder(requireGroup(entry, 'g'), context);
-      writeGroupMetadata(builder, { unloggedStores: undefined });
-      return builder.build({ kind: 'response', value: undefined });
+  const TOO_MANY = Array.from({ length: 150 }, (_, index) => `store-with-a-long-name-${index}`);
+  for (const [outcome, stores] of [
+    ['stored', []],
+    ['refused', TOO_MANY],
+  ] as const) {
+    it(`asks once for a description that an earlier release has ${outcome}`, async () => {
+      await start(stores);
+      const forget = fixture.router.decide('g', 'topology description', (entry, context) => {
+        const builder = new DecisionBuilder(requireGroup(entry, 'g'), context);
+        writeGroupMetadata(builder, { unloggedStores: undefined });
+        return builder.build({ kind: 'response', value: undefined });
+      });
+      await fixture.harness.settle(forget);
+      await fixture.start();
+      expect([await fixture.isAsked('C'), await fixture.isAsked('C')]).to.deep.equal([true, false]);
+      await push(...stores);
+      await fixture.start();
+      expect(await fixture.isAsked('C')).to.equal(false);
     });
-    await fixture.harness.settle(forget);
-    await fixture.start();
-    expect([await fixture.isAsked('C'), await fixture.isAsked('C')]).to.deep.equal([true, false]);
-    await push();
-    await fixture.start();
-    expect(await fixture.isAsked('C')).to.equal(false);
-  });
+  }
 });

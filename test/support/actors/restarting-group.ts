@@ -86,7 +86,6 @@ export class RestartingGroup {
       group.launch(process);
       await group.run(2_000);
     }
-    if (shape.isDescribed) await group.#describe();
     await group.settle();
     group.moves.length = 0;
     return group;
@@ -187,7 +186,10 @@ export class RestartingGroup {
       clock: this.#clock,
       topics: this.#topics,
       settings,
-      coordinator: this.#shape.coordinator ?? {},
+      coordinator: {
+        ...(this.#shape.isDescribed && { storesDescriptions: true }),
+        ...this.#shape.coordinator,
+      },
       overrides: { transactions: { abort } },
     }).start();
   }
@@ -199,6 +201,7 @@ export class RestartingGroup {
     if (response.error === 'COORDINATOR_LOAD_IN_PROGRESS') return;
     if (response.error !== 'NONE') this.errors.push(`${process} ${response.error}`);
     member.receive(response);
+    if (response.topologyDescriptionRequired) await this.#describe();
     // A client acknowledges new tasks at once.
     const intervalMs = response.activeTasks === null ? response.heartbeatIntervalMs : 0;
     thread.dueMs = this.#clock.monotonicMs() + intervalMs;
