@@ -8,6 +8,7 @@ import { describeStores, findUnloggedStores } from '../../src/description/descri
 import { fromWire } from '../../src/description/wire-format.ts';
 import { DrainRequests } from '../../src/gateway/direct/drain-requests.ts';
 import { Harness, joinHeartbeat, someClient } from '../support/actors/harness.ts';
+import { assignDirectly } from '../support/assignors/assignment.ts';
 import { idleHeartbeat } from '../support/machines/idle-heartbeat.ts';
 import { UNLOGGED_REPORT } from '../support/machines/store-reports.ts';
 import { subtopology, topicInfo, topology } from '../support/machines/topology-samples.ts';
@@ -207,7 +208,11 @@ describe('a group whose members do not report their stores', () => {
   it('forgets its stores when descriptions are turned off', async () => {
     await start(['counts']);
     const coordinator = { storesDescriptions: false };
-    const harness = await new Harness({ recordLog: fixture.log, coordinator }).start();
+    const harness = await new Harness({
+      recordLog: fixture.log,
+      compute: assignDirectly,
+      coordinator,
+    }).start();
     const stored = () => harness.router.view('g')?.group;
     expect(stored()?.unloggedStores).to.have.length(1);
     await harness.heartbeat(idleHeartbeat('g', 'C', stored()?.members.get('C')?.memberEpoch ?? 0));
