@@ -20,12 +20,10 @@ const REQUESTS_BEFORE_FORGETTING = 3;
  */
 export function solicitPush(builder: DecisionBuilder, member: Member, client: Client): boolean {
   const { coordinator, nowMs } = builder.context;
-  if (coordinator.storesDescriptions !== true) {
-    // No description could correct the stores any more.
-    if (builder.group.unloggedStores?.length)
-      writeGroupMetadata(builder, { unloggedStores: undefined });
-    return false;
-  }
+  // With descriptions turned off, nothing could correct the group's stores any more.
+  if (coordinator.storesDescriptions === false && builder.group.unloggedStores?.length)
+    writeGroupMetadata(builder, { unloggedStores: undefined });
+  if (coordinator.storesDescriptions !== true) return false;
   const { topologyEpoch } = member;
   if (topologyEpoch < 0 || topologyEpoch !== builder.group.topology?.epoch) return false;
   const canPush = client.apiVersion >= FIRST_VERSION_WITH_PUSH;

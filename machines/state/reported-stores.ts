@@ -76,10 +76,11 @@ export function reportedStores({ reportCounts }: Reports): Stores {
 }
 
 /** Returns the stores that are not listed as movable. The result is cached for heartbeats. */
-export function unmovableStores(group: Evidence, { movableStores }: Movable): Stores {
+export function unmovableStores(group: Evidence, settings: Movable): Stores {
   const { reportCounts, unloggedStores } = group;
   const described = unloggedStores?.length && !hasStoreReports(group) ? unloggedStores : undefined;
   if (described === undefined && reportCounts.size === 0) return NO_STORES;
+  const { movableStores } = settings;
   const cached = cache.get(described ?? reportCounts);
   if (cached !== undefined && cached.movableStores === movableStores) return cached.stores;
   const listed = new Set(movableStores);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { describeOldNode } from '../../src/lib/node-version.js';
 import { projectRoot } from '../support/oracle.ts';
+import { sourceOf } from '../support/source-of.ts';
 
 const manifest = JSON.parse(readFileSync(join(projectRoot, 'package.json'), 'utf8'));
 const minimum = manifest.engines.node.replace('>=', '');
@@ -41,7 +42,7 @@ describe('the check of the Node.js version', () => {
 
   for (const [name, files] of Object.entries<{ default?: string }>(manifest.exports)) {
     if (files.default === undefined) continue;
-    const source = files.default.replace(/dist\/(.*)\.js$/, '$1.ts');
+    const source = sourceOf(files.default);
     it(`fails the import of headgate${name.slice(1)}, and leaves the program running`, () => {
       const script = `import('${source}').catch((error) => console.log(error.message))`;
       const { status, stdout } = runAsOldNode('--eval', script);

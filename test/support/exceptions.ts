@@ -111,6 +111,7 @@ export const EXCEPTIONS = {
   lateWrite: knownGap([], 'its last writes reach the brokers after those of the next owner'),
   resultLostInCrash: knownGap([], 'an at-least-once instance is killed'),
   staleCopy: knownGap([], 'an instance returns with a stale copy'),
+  readOnlyStoreProcessor: knownGap([], 'the processor of `addReadOnlyStateStore`'),
   unflushedStore: knownGap([], 'an instance with a quiet store is killed'),
 
   loadingCoordinator: {

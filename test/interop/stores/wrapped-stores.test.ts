@@ -16,13 +16,7 @@ import {
   testOf,
 } from './store-application.ts';
 
-/** Returns the active tasks of the instance that runs in the site's JVM. */
-function tasksOfSurvivor(app: StoreApplication): readonly string[] {
-  const threads = app.cluster.client.lines.findLast(({ group }) => group === app.id)?.threads ?? [];
-  return threads.flatMap(({ active }) => active);
-}
-
-/** Returns the events of that instance about the changelog of "counts". */
+/** Returns the events of the instance in the site's JVM about the changelog of "counts". */
 function changelogEvents(app: StoreApplication, name: string) {
   return app.cluster.client.lines.filter(
     ({ event, partition }) => event === name && partition?.startsWith(`${app.id}-counts-`),
@@ -53,7 +47,7 @@ async function restartSpring(setting: Setting): Promise<Outcome> {
     await first.during(async () => {
       await first.logs('to RUNNING');
       await app.start('b');
-      await app.waitFor('even shares', async () => tasksOfSurvivor(app).length === 1);
+      await app.waitFor('even shares', async () => /New active tasks: \[0_\d\]/.test(first.log));
       await app.writeRounds(1, 2, 3);
       await app.rows(3);
       first.child.kill('SIGTERM');

@@ -19,9 +19,6 @@ type Line = {
   readonly at?: number;
   /** The offset of the last record that a standby has loaded. */
   readonly offset?: number;
-  /** The tasks of an instance, and the id of its application. */
-  readonly threads?: readonly { readonly active: readonly string[] }[];
-  readonly group?: string;
 };
 
 /** Runs the commands of `test/oracle/src/LoadClient.java`, or those of `RowsClient.java`. */
