@@ -1,6 +1,9 @@
 /** Brokers that do not tell the library what it asks about a changelog. */
 
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import { extendedSuite } from '../../support/extended.ts';
 import { createAcls } from '../../support/kafka/acls.ts';
@@ -99,6 +102,28 @@ extendedSuite('an instance whose broker freezes during the check of a stale copy
   );
 });
 
+/**
+ * The library cannot read the retention of a global table's topic, and assumes Kafka's default of a day.
+ * Moving the samples two days back stands for an absence beyond that default.
+ */
+const GLOBAL_TABLE_AFTER_TWO_DAYS: Case = {
+  ...OLD_GLOBAL_TABLE,
+  async scenario(app) {
+    await app.create(EXPIRING);
+    await makeCopy(app);
+    await outdateCopy(app);
+    const folder = join(app.folderOn('a'), 'global/.headgate');
+    for (const file of readdirSync(folder).map((name) => join(folder, name))) {
+      const words = readFileSync(file, 'utf8').split(' ').slice(0, -1);
+      const body = words
+        .map((word, index) => (index % 3 === 2 ? Number(word) - 2 * 86_400_000 : word))
+        .join(' ');
+      writeFileSync(file, `${body} ${crc32(body)}\n`);
+    }
+    return returnToCopy(app);
+  },
+};
+
 extendedSuite('an application that may not describe the configs of its topics', () => {
   const site = useSite({
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -118,7 +143,7 @@ extendedSuite('an application that may not describe the configs of its topics', 
 
   const cases: readonly Case[] = [
     OLD_VOLUME,
-    OLD_GLOBAL_TABLE,
+    GLOBAL_TABLE_AFTER_TWO_DAYS,
     FULL_STOP,
     COMPACTED,
     SHORTER_CHANGELOG,
