@@ -22,10 +22,10 @@ describe('npm run compare', () => {
 
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-  /** Runs the script of package.json, without the build that precedes it. */
+  /** Runs the script of package.json, without the version check that precedes it. */
   function compare(variables = {}) {
     const { scripts } = JSON.parse(readFileSync(join(projectRoot, 'package.json'), 'utf8'));
-    const args = [...scripts.compare.replace('exec node ', '').split(' '), '--port', `${port}`];
+    const args = [...scripts.compare.replace(/^.*exec node /, '').split(' '), '--port', `${port}`];
     const env = { ...process.env, TMPDIR: folder, ...variables };
     const child = spawn(process.execPath, args, { cwd: projectRoot, env });
     const run = { child, stdout: '', stderr: '', closed: once(child, 'close') };

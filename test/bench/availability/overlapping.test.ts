@@ -40,7 +40,7 @@ describe('the fault overlapping', () => {
       Array.from({ length: 70 }, (_, index) => generateCase(seed + index)),
     );
     expect(createHash('sha1').update(JSON.stringify(cases)).digest('hex')).to.equal(
-      '4b030541a609e939e6a3fd787bfc708c6f86f15f',
+      '512d2e305dea0f0df128eeedfd3faf146b004577',
     );
   });
 

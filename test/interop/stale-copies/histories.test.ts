@@ -34,11 +34,11 @@ describe('the local copies of real applications', () => {
   describe('in the common cases', () =>
     concurrently([
       ...underBoth([cases.OLD_VOLUME, cases.FULL_STOP]),
-      ...tests([cases.OLD_GLOBAL_TABLE, cases.SHORTER_CHANGELOG]),
+      ...tests([cases.OLD_GLOBAL_TABLE, cases.SHORTER_CHANGELOG, cases.KILLED]),
     ]));
 
   const stale = [
-    ...tests([...cases.OLD_KINDS, cases.KILLED, cases.KILLED_GLOBAL_TABLE]),
+    ...tests([...cases.OLD_KINDS, cases.KILLED_GLOBAL_TABLE]),
     ...tests([cases.KILLED_EXACTLY_ONCE, cases.KILLED_EVERY_KIND, cases.KILLED_AND_OUTDATED]),
     ...tests([cases.KILLED_WITH_CHECKPOINT]),
     ...tests([cases.KILLED], { version: '4.3.2' }),

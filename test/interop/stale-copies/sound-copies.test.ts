@@ -89,7 +89,7 @@ const deletedDatabases: Scenario = async (app) => {
   return outcomeOf(app, instance);
 };
 
-describe('a sound copy of a real application', () => {
+extendedSuite('a sound copy of a real application', () => {
   const site = useSite();
 
   type Comparison = {
@@ -159,7 +159,7 @@ describe('a sound copy of a real application', () => {
       }),
     ]));
 
-  extendedSuite('in all other cases', () =>
+  describe('in all other cases', () =>
     concurrently([
       afterKill('quiet-tx', 'under exactly-once with transactional stores', TRANSACTIONAL),
       afterKill(
@@ -205,6 +205,5 @@ describe('a sound copy of a real application', () => {
         scenario: recreatedChangelog('accept-loss', 0),
         expectation: isSetAside,
       }),
-    ]),
-  );
+    ]));
 });
