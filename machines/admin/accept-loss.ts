@@ -10,6 +10,7 @@ import {
   updateKnownTopics,
   withoutId,
 } from '../topology/known-topics.ts';
+import { withdrawnTopologies } from '../topology/stored-topologies.ts';
 import { namesOf } from '../topology/topic-uses.ts';
 
 /** An acceptance that is never used must not excuse an accident months later. */
@@ -19,6 +20,7 @@ const ENTRIES_MAX = KNOWN_TOPICS_MAX + 500;
 
 export type LossRequest = {
   readonly groupId: string;
+  /** If empty, the request covers every topic for which the group is stopped or was last refused. */
   readonly topics: readonly string[];
   /** If false, the decision only says what would be lost. */
   readonly execute: boolean;
@@ -40,6 +42,7 @@ export type LossRefusal = {
   readonly message: string;
 };
 
+/** `losses` is empty if the request names no topic and the group is not refused. */
 export type LossOutcome =
   { readonly kind: 'accepted'; readonly losses: readonly AcceptedLoss[] } | LossRefusal;
 
@@ -55,24 +58,24 @@ const SET_ASIDE =
 const CONSEQUENCES: Readonly<Record<Role, { readonly lost: string; readonly planned: string }>> = {
   changelog: {
     lost: `The state that was in this changelog is lost, and no input is read again. Its store starts empty, at the latest when its task moves. ${SET_ASIDE} ${IF_CREATED_AGAIN}`,
-    planned: `Once, the group accepts that this changelog is deleted, or a new version in which its store starts empty, takes the state of another store, or loses old records. No input is read again. ${SET_ASIDE}`,
+    planned: `Once, the group accepts that this changelog is deleted, or a new version in which its store starts empty, takes the state of another store, or loses old records. No input is read again, and a rollback continues the old store without the records in between. ${SET_ASIDE}`,
   },
   repartition: {
     lost: `The unread records that were in this repartition topic are never processed. ${IF_CREATED_AGAIN}`,
     planned:
-      'Once, the group accepts that this repartition topic is deleted, or a new version that drops it. Its unread records are then never processed.',
+      'Once, the group accepts that this repartition topic is deleted, or a new version that drops it or gives it to another operator. Its unread records are then lost.',
   },
   input: {
     lost: 'The application continues at its committed offsets. The records of the new topic that it has skipped are never processed.',
     planned:
-      'Once, the group continues if this input is deleted and created again while it runs. It may then skip the first records of the new topic.',
+      'Once, the group continues if this input is deleted and created again while it runs. It may then skip the first records of the new topic. If a table has this input as its changelog, the group also accepts a new version in which that table starts empty.',
   },
 };
 
 /** Lifts the refusals for some topics: at once for a lost one, and otherwise for its next loss. */
 export function decideAcceptLoss(
   entry: GroupEntry | undefined,
-  { groupId, topics, execute }: LossRequest,
+  { groupId, topics: named, execute }: LossRequest,
   context: DecisionContext,
 ): GroupDecision<LossOutcome> {
   const builder = new DecisionBuilder(entry ?? emptyGroupEntry(groupId), context);
@@ -86,6 +89,9 @@ export function decideAcceptLoss(
   }
   const roles = rolesOf(builder.group);
   const known = new Map(builder.group.knownTopics.topics.map((topic) => [topic.name, topic]));
+  const lost = [...known.values()].filter(({ isLost }) => isLost).map(({ name }) => name);
+  const refused = [...lost, ...builder.transient.updates.refusedTopics];
+  const topics = named.length > 0 ? named : refused.filter((name) => roles.has(name));
   const expiresAtMs = context.nowMs + ACCEPTANCE_MS;
   const losses: AcceptedLoss[] = [];
   for (const topic of new Set(topics)) {
@@ -102,7 +108,7 @@ export function decideAcceptLoss(
     const message = `Group "${groupId}" cannot store more than ${ENTRIES_MAX} topics. Nothing was changed.`;
     return respond({ kind: 'unknownTopic', message });
   }
-  if (execute) accept(builder, losses);
+  if (execute && losses.length > 0) accept(builder, losses);
   return respond({ kind: 'accepted', losses });
 }
 
@@ -116,7 +122,10 @@ function accept(builder: DecisionBuilder, losses: readonly AcceptedLoss[]): void
         : { ...(known.get(name) ?? withoutId({ name })), acceptedUntilMs: expiresAtMs },
     ),
   );
-  builder.updateTransient({ refreshDue: true });
+  const { updates } = builder.transient;
+  const accepted = new Set(losses.map(({ topic }) => topic));
+  const refusedTopics = updates.refusedTopics.filter((name) => !accepted.has(name));
+  builder.updateTransient({ refreshDue: true, updates: { ...updates, refusedTopics } });
   for (const isLost of [true, false]) {
     const names = losses.filter((loss) => loss.isLost === isLost).map(({ topic }) => topic);
     const loss = isLost ? 'the loss' : 'a future loss';
@@ -127,7 +136,11 @@ function accept(builder: DecisionBuilder, losses: readonly AcceptedLoss[]): void
 
 function rolesOf(group: Group): ReadonlyMap<string, Role> {
   const roles = new Map<string, Role>();
-  for (const topology of [lastReadyTopology(group), group.topology]) {
+  for (const topology of [
+    ...withdrawnTopologies(group),
+    lastReadyTopology(group),
+    group.topology,
+  ]) {
     if (topology === undefined) continue;
     for (const name of namesOf(topology, 'changelog')) roles.set(name, 'changelog');
     for (const name of namesOf(topology, 'repartition source')) roles.set(name, 'repartition');

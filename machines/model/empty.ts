@@ -109,7 +109,7 @@ export const INITIAL_MEMBER_TRANSIENT: MemberTransientState = {
 export const NO_UPDATES: TopologyUpdates = {
   waiting: undefined,
   explained: [],
-  doubt: undefined,
+  refusedTopics: [],
   search: undefined,
 };
 

@@ -19,4 +19,6 @@ export interface TopicsView {
    * enough, because a broker's metadata can be stale. Absent in standalone mode.
    */
   isGone?(name: string, topicId: string): boolean;
+  /** Whether the input with this id had never had a record when it was last measured. Absent in standalone mode. */
+  isUnwritten?(topicId: string): boolean;
 }

@@ -311,15 +311,8 @@ export type TopologyUpdates = {
   readonly waiting: WaitingUpdate | undefined;
   /** The latest journal lines about updates that were not adopted, so that none is repeated. */
   readonly explained: readonly string[];
-  /** The latest change of the topology that may have lost state or records. */
-  readonly doubt:
-    | {
-        readonly change: 'update' | 'return';
-        readonly topologyEpoch: number;
-        readonly text: string;
-        readonly atMs: number;
-      }
-    | undefined;
+  /** The topics for which a new topology was last refused, and whose loss has not been accepted since. */
+  readonly refusedTopics: readonly string[];
   /**
    * The latest search for the topics that match the source topic patterns of an earlier topology.
    * The group needs the result before it can return to that topology.

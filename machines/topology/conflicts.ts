@@ -15,9 +15,9 @@ const GENERATED_INDEX = /(?<!\d)0\d{9}(?!\d)/g;
 
 export const STOP_ALL = 'stop all instances';
 export const STOP_INPUT_FIRST =
-  'stop the input, wait until "headgate groups lag" says that the application is idle, stop all instances, and then delete the dropped topic (docs/application-changes.md#dropping-a-repartition-topic)';
+  'stop the input, wait until "headgate groups lag" says that the application is idle, and stop all instances';
 
-export const RESTORE_NAME =
+const RESTORE_NAME =
   'Give the store its former generated name, for example with Materialized.as. "headgate groups topology" shows that name. The stores of suppress, of a foreign-key join, and of a left or outer join of streams cannot get theirs, so keep the position of such an operator. If it is a new store, give it a new explicit name.';
 
 /** Its texts name only topics of the new topology, whose sender may not be allowed to know others. */
@@ -72,20 +72,6 @@ function compare(running: Topology, next: Topology): Comparison {
   };
 }
 
-/** Returns the changelogs that only one topology has, if the other has one that differs only in its index. */
-export function shiftedChangelogs(
-  running: Topology,
-  next: Topology,
-): { readonly dropped: readonly string[]; readonly added: readonly string[] } {
-  const dropped = namesOnlyIn(running, next, 'changelog');
-  const added = namesOnlyIn(next, running, 'changelog');
-  const resembling = (names: readonly string[], others: readonly string[]): readonly string[] => {
-    const stems = new Set(others.map(withoutIndex));
-    return names.filter((name) => stems.has(withoutIndex(name)));
-  };
-  return { dropped: resembling(dropped, added), added: resembling(added, dropped) };
-}
-
 export function droppedRepartitionTopics(running: Topology, next: Topology): readonly string[] {
   return namesOnlyIn(running, next, 'repartition source', 'repartition sink');
 }
@@ -100,8 +86,12 @@ function namesOnlyIn(
   return [...namesOf(topology, ...roles)].filter((name) => !known.has(name));
 }
 
+/** No acceptance lifts this conflict, because each version would keep its own copy of one store. */
 function findShiftedChangelog(running: Topology, next: Topology): Conflict | undefined {
-  const [name] = shiftedChangelogs(running, next).added;
+  const stems = new Set(namesOnlyIn(running, next, 'changelog').map(withoutIndex));
+  const name = namesOnlyIn(next, running, 'changelog').find((each) =>
+    stems.has(withoutIndex(each)),
+  );
   if (name === undefined) return undefined;
   return {
     problem: `the generated name of changelog topic ${quote(name)} has shifted, so its store would start empty`,

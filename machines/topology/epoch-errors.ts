@@ -7,7 +7,7 @@ import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { announceRefusal, findChangesAtStake } from './changes-at-stake.ts';
 import { type Conflict, findConflict, STOP_ALL, STOP_INPUT_FIRST } from './conflicts.ts';
 import { describeDifference } from './describe-difference.ts';
-import { describeRemedy, findRunningConflict, KEEP_NAMES } from './guard-update.ts';
+import { describeRemedy, findRunningConflict } from './guard-update.ts';
 import { highestUpdateEpoch } from './stored-topologies.ts';
 import { sameTopology } from './topology.ts';
 import { dueEpoch, highestEpochUpTo, planReturnTo } from './topology-return.ts';
@@ -59,11 +59,9 @@ function changeAdvice(builder: DecisionBuilder, join: RefusedJoin): string {
     if (emptyGroupAdoptsTopology) return advice;
     return `${advice} An empty group does not adopt a changed topology either. ${isDirect ? epochAdvice(builder, join) : newGroup}`;
   }
-  const warning =
-    announceRefusal(builder.group, join.topology, builder.context) ?? (conflict && KEEP_NAMES);
   const remedy = emptyGroupAdoptsTopology
     ? 'Stop all instances, then start the new version. Static members and crashed instances ' +
-      `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).${warning === undefined ? '' : ` ${warning}`}`
+      `stay in the group until their session expires (${settings.sessionTimeoutMs} ms).${announceRefusal(builder.group, join.topology, builder.context)}`
     : newGroup;
   return isDirect ? `${epochAdvice(builder, join)} Otherwise: ${remedy}` : remedy;
 }

@@ -22,9 +22,6 @@ import { requestInternalTopics, topologyStatus } from './topology-status.ts';
 
 const EXPLAINED_MAX = 4;
 
-/** A named store that gets another name starts empty, with only a warning. */
-export const KEEP_NAMES = 'Before a full stop, make sure that every store keeps its name.';
-
 type Update = { readonly current: Topology; readonly next: Topology };
 
 /**
@@ -132,9 +129,8 @@ export function describeRemedy(
   { group, context }: DecisionBuilder,
   next: Topology,
 ): string {
-  return fullStop === undefined
-    ? remedy
-    : `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${context.settings.sessionTimeoutMs} ms). ${announceRefusal(group, next, context) ?? KEEP_NAMES}`;
+  if (fullStop === undefined) return remedy;
+  return `${remedy} Otherwise, ${fullStop} before you start this version. Crashed instances count until their session expires (${context.settings.sessionTimeoutMs} ms).${announceRefusal(group, next, context)}`;
 }
 
 /** Returns the update in a join, if other members are running. */

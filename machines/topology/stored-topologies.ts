@@ -89,7 +89,7 @@ export function discardDerivedState(builder: DecisionBuilder): void {
     incarnation: builder.context.freshIncarnation,
     configured: undefined,
     patterns: NO_PATTERNS,
-    updates: { ...NO_UPDATES, doubt: builder.transient.updates.doubt },
+    updates: NO_UPDATES,
     run: undefined,
     runFailedAtMs: undefined,
   });

@@ -43,6 +43,7 @@ export class TopicMetadataCache {
   readonly #expectedIds = new Map<string, ReadonlySet<string>>();
   #goneIds = PersistentMap.empty<readonly string[]>();
   readonly #forbidden = new Set<string>();
+  #unwrittenIds: ReadonlySet<string> = new Set();
   #view: TopicsView | undefined;
 
   constructor(confirmationDelayMs: number) {
@@ -52,13 +53,20 @@ export class TopicMetadataCache {
   /** Returns an immutable view, which is the same object until the metadata changes. */
   view(): TopicsView {
     if (this.#view === undefined) {
-      const [topics, goneIds] = [this.#topics, this.#goneIds];
+      const [topics, goneIds, unwrittenIds] = [this.#topics, this.#goneIds, this.#unwrittenIds];
       this.#view = {
         topic: (name) => topics.get(name) ?? undefined,
         isGone: (name, topicId) => goneIds.get(name)?.includes(topicId) ?? false,
+        isUnwritten: (topicId) => unwrittenIds.has(topicId),
       };
     }
     return this.#view;
+  }
+
+  setUnwritten(topicIds: ReadonlySet<string>): void {
+    if (topicIds.symmetricDifference(this.#unwrittenIds).size === 0) return;
+    this.#unwrittenIds = topicIds;
+    this.#view = undefined;
   }
 
   /** Whether the topic is known to exist or known to be missing. */

@@ -82,6 +82,11 @@ export class UpstreamTopics implements TopicsPort {
     return this.cache.view();
   }
 
+  /** Replaces the ids for which {@link TopicsView.isUnwritten} is true. */
+  setUnwritten(topicIds: ReadonlySet<string>): void {
+    this.cache.setUnwritten(topicIds);
+  }
+
   onChange(listener: (names: readonly string[]) => void): void {
     this.listeners.push(listener);
   }

@@ -26,7 +26,7 @@ import { withOutage } from './outage-finding.ts';
 import { placementFindings } from './placement-findings.ts';
 import { refusedJoin, withLoginAdvice } from './refusal-finding.ts';
 import { restorationFinding } from './restoration-finding.ts';
-import { doubtfulUpdate, hasStaleMembers, withdrawnTopics } from './rollout-findings.ts';
+import { hasStaleMembers, withdrawnTopics } from './rollout-findings.ts';
 import { sharedProcessFinding } from './shared-processes.ts';
 import {
   examine,
@@ -92,7 +92,7 @@ function emptyFindings(
   const isShown =
     nowMs - refusedAtMs < REFUSAL_LASTS_MS || (isUnfinished && refusedAtMs >= causeFromMs);
   const refused = isShown ? refusedJoin(refusal, nowMs) : undefined;
-  const rollout = [withdrawnTopics(context), doubtfulUpdate(context)];
+  const rollout = [withdrawnTopics(context)];
   const lost = lostTopic(context);
   if (observed === undefined) return [lost, refused, ...rollout];
   const { departure, topicFinding, rejoiners, lastRejoiners = [] } = observed;

@@ -16,7 +16,6 @@ import {
 import { waitText } from '../../../history/wait-text.ts';
 import { type Context, type Draft, duration, toClause, who } from './finding.ts';
 import {
-  doubtfulUpdate,
   staleFindings,
   unreadyUpdateAdvice,
   waitingUpdate,
@@ -42,7 +41,6 @@ export function groupFindings(context: Context): readonly (Draft | undefined)[] 
     waitingUpdate(context),
     stale.degrading,
     withdrawnTopics(context),
-    doubtfulUpdate(context),
     ...missingTags(members, context),
   ];
 }

@@ -18,7 +18,6 @@ import type { ConfigMismatch } from '../../../cluster/internal-topic-check.ts';
 import type { ExpiringTable } from '../../../cluster/table-topics.ts';
 import { storeNames } from '../../../description/describe-stores.ts';
 import { readCurrentDescription } from '../../../description/history.ts';
-import type { RetentionFailure } from '../../../gateway/placeholder/offset-retention.ts';
 import type { FailingInstance } from '../../../history/instance-failures.ts';
 import type { Rejoiner, RejoinTracker } from '../../../history/rejoin-tracker.ts';
 import type { LagSample, TaskLag } from '../../../lag/types.ts';
@@ -76,7 +75,7 @@ export type Observations = {
   readonly storeNames?: readonly string[] | undefined;
   readonly unsafeChangelogs: readonly ConfigMismatch[];
   readonly expiringTables?: readonly ExpiringTable[] | undefined;
-  readonly retentionFailure?: RetentionFailure | undefined;
+  readonly retentionFailure?: string | undefined;
   readonly load: LoadCheck | undefined;
 };
 
@@ -114,7 +113,7 @@ export type GroupObserverDependencies = Pick<
   readonly rejoins: Pick<RejoinTracker, 'repeated' | 'uncommitted' | 'committed'>;
   readonly unsafeChangelogs: (groupId: string) => readonly ConfigMismatch[];
   readonly expiringTables?: ((groupId: string) => readonly ExpiringTable[]) | undefined;
-  readonly retentionFailure?: ((groupId: string) => RetentionFailure | undefined) | undefined;
+  readonly retentionFailure?: ((groupId: string) => string | undefined) | undefined;
 };
 
 /**

@@ -82,18 +82,11 @@ export function expiringTables({ expiringTables: all = [] }: Observations): Draf
 
 export function expiringOffsets({ retentionFailure: failure }: Observations): Draft | undefined {
   if (failure === undefined) return undefined;
-  const [cause, remedy] =
-    'reason' in failure
-      ? [`Headgate could not commit them again: ${failure.reason}`, '']
-      : [
-          `Headgate lacks READ on ${truncateList(failure.deniedTopics)}`,
-          ' Grant Headgate READ on those topics, so that it keeps the offsets for a year from the next stop on.',
-        ];
   return {
     kind: 'expiringOffsets',
     severity: 'warning',
-    text: `the offsets can expire while the changelogs keep the state, because ${cause}`,
-    advice: `The brokers delete the offsets after offsets.retention.minutes (seven days by default), and a later start repeats or skips input. If the stop may last that long, ${EXPORT_ADVICE}${remedy}`,
+    text: `the offsets can expire while the changelogs keep the state, because Headgate cannot rejoin the group on the brokers: ${failure}`,
+    advice: `The brokers delete the offsets after offsets.retention.minutes (seven days by default), and a later start repeats or skips input. If the stop may last that long, ${EXPORT_ADVICE}`,
   };
 }
 

@@ -14,15 +14,8 @@ import {
 } from '../../../../machines/topology/topology-return.ts';
 import { findStaleInputs, findWithdrawnTopics } from '../../../lag/stale-inputs.ts';
 import { formatCount } from '../../../lib/format.ts';
-import { type Context, type Draft, duration, toClause, who } from './finding.ts';
+import { type Context, type Draft, toClause, who } from './finding.ts';
 
-const DOUBT_LASTS_MS = 3_600_000;
-const DOUBT_ADVICE = {
-  update:
-    'If that is not intended, restore the former operators and their names, and deploy that with the next topology epoch. If that is refused, the refusal names the way out. A store then lacks the records in between, and that update can get this warning too. A repartition topic has no unread records if the application was idle when its version stopped.',
-  return:
-    'The input that the withdrawn version has processed is not read again, so check the results that depend on these stores.',
-};
 const START_NEW_VERSION = 'Start an instance of the new version.';
 
 /** A return that is due. Without an obstacle, it is a heartbeat or a lookup away. */
@@ -133,17 +126,6 @@ export function waitingUpdate({ transient, settings, nowMs }: Context): Draft | 
     text: `the update to topology epoch ${waiting.topologyEpoch} is waiting: ${toClause(waiting.detail)}`,
     advice:
       'Create the missing topics, or grant the missing permission. Leave the existing topics as they are. The new instance then joins by itself, and the running ones are not affected.',
-  };
-}
-
-export function doubtfulUpdate({ transient, nowMs }: Context): Draft | undefined {
-  const { doubt } = transient.updates;
-  if (doubt === undefined || nowMs - doubt.atMs >= DOUBT_LASTS_MS) return undefined;
-  return {
-    kind: 'doubtfulUpdate',
-    severity: 'warning',
-    text: `the ${doubt.change} to topology epoch ${doubt.topologyEpoch}, ${duration(nowMs - doubt.atMs)} ago, may lose state: ${doubt.text}`,
-    advice: `${DOUBT_ADVICE[doubt.change]} The warning ends after an hour.`,
   };
 }
 
