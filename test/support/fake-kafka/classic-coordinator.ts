@@ -110,13 +110,16 @@ export class ClassicCoordinator {
     const memberError = this.#validateCommit(request);
     const topics = request.topics.map(({ name, partitions }) => ({
       name,
-      partitions: partitions.map(({ partitionIndex, committedOffset: offset }) => {
-        const commit = { groupId: request.groupId, key: offsetKey(name, partitionIndex), offset };
-        return {
-          partitionIndex,
-          errorCode: memberError || this.offsets.commit(commit, producerId),
-        };
-      }),
+      partitions: partitions.map(
+        ({ partitionIndex, committedOffset: offset, committedMetadata }) => {
+          const key = offsetKey(name, partitionIndex);
+          const commit = { groupId: request.groupId, key, offset, metadata: committedMetadata };
+          return {
+            partitionIndex,
+            errorCode: memberError || this.offsets.commit(commit, producerId),
+          };
+        },
+      ),
     }));
     return { topics };
   }

@@ -42,6 +42,8 @@ export class ClassicGroup {
   isConsumerGroup = false;
   /** The committed offsets, under keys of the form `TOPIC PARTITION`. */
   readonly offsets = new Map<string, bigint>();
+  /** The metadata of each offset, by the same key. */
+  readonly offsetMetadata = new Map<string, string>();
   readonly #clock: Pick<Clock, 'after'>;
   /** The ids that were issued but have not joined yet, with the function that cancels their expiry. */
   readonly #pendingIds = new Map<string, () => void>();

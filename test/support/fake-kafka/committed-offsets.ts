@@ -5,6 +5,7 @@ export type OffsetCommit = {
   readonly groupId: string;
   readonly key: string;
   readonly offset: bigint;
+  readonly metadata?: string | null;
 };
 
 type Groups = {
@@ -13,6 +14,8 @@ type Groups = {
 };
 
 const NO_OFFSET = -1n;
+/** What Kafka Streams commits with a stream time of 1,700,000,000,000. */
+export const STREAMS_METADATA = 'AgAAAYvP5WgA';
 
 export function offsetKey(topic: string, partition: number): string {
   return `${topic} ${partition}`;
@@ -43,9 +46,10 @@ export class CommittedOffsets {
       if (pending === undefined) return ERROR_CODES.INVALID_PRODUCER_EPOCH;
       this.#open.set(producerId, [...pending.filter((other) => !isSame(other, commit)), commit]);
     } else {
-      const { offsets } = this.#groups.group(commit.groupId);
+      const { offsets, offsetMetadata } = this.#groups.group(commit.groupId);
       this.onCommit(commit, offsets.get(commit.key) ?? NO_OFFSET);
       offsets.set(commit.key, commit.offset);
+      offsetMetadata.set(commit.key, commit.metadata ?? '');
     }
     return ERROR_CODES.NONE;
   }
@@ -58,8 +62,10 @@ export class CommittedOffsets {
       this.onUnstableFetch();
       return { committedOffset: NO_OFFSET, errorCode: ERROR_CODES.UNSTABLE_OFFSET_COMMIT };
     }
-    const committedOffset = this.#groups.groups.get(groupId)?.offsets.get(key) ?? NO_OFFSET;
-    return { committedOffset, errorCode: ERROR_CODES.NONE };
+    const group = this.#groups.groups.get(groupId);
+    const committedOffset = group?.offsets.get(key) ?? NO_OFFSET;
+    const metadata = (committedOffset !== NO_OFFSET && group?.offsetMetadata.get(key)) || '';
+    return { committedOffset, metadata, errorCode: ERROR_CODES.NONE };
   }
 
   /** Returns the transaction's producer id. */

@@ -73,7 +73,7 @@ export class ScriptedGroups {
       },
       knownTopics: {
         recordStop: async () => 'NONE',
-        recordReset: async () => 'NONE',
+        recordRejoin: async () => 'NONE',
         acceptLoss: async () => ({ kind: 'accepted', losses: [] }),
       },
       validateFirstJoin: async () => undefined,

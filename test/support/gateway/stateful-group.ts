@@ -12,7 +12,7 @@ import { JAVA_CLIENT } from '../../../src/server/heartbeat-connections.ts';
 import { formatErrorCode } from '../../../src/upstream/upstream-error.ts';
 import type { RequestInput, ResponseOf } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
-import { offsetKey } from '../fake-kafka/committed-offsets.ts';
+import { offsetKey, STREAMS_METADATA } from '../fake-kafka/committed-offsets.ts';
 import { PARTITIONS, TOPIC } from '../migration/scripted-members.ts';
 import type { Settings } from '../server/in-process-server.ts';
 import { waitFor } from '../wait-for.ts';
@@ -172,9 +172,14 @@ export class StatefulGroup {
     return errorMessage ?? '';
   }
 
-  commitOnBrokers(offset: bigint, topic = INPUT): void {
-    const { offsets } = this.cluster.group(this.groupId);
-    for (const partition of PARTITIONS) offsets.set(offsetKey(topic, partition), offset);
+  /** Commits as the application does. A tool's metadata is empty. */
+  commitOnBrokers(offset: bigint, topic = INPUT, metadata = STREAMS_METADATA): void {
+    const { groupId, cluster } = this;
+    const { offsets, offsetMetadata } = cluster.group(groupId);
+    for (const partition of PARTITIONS) {
+      offsets.set(offsetKey(topic, partition), offset);
+      offsetMetadata.set(offsetKey(topic, partition), metadata);
+    }
   }
 
   /** Like a broker, it also deletes the group's offsets of each topic. */
