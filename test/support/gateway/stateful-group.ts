@@ -95,7 +95,9 @@ export class StatefulGroup {
     );
     await deployment.balanced();
     const [owner, instance = owner] = instances as [TestInstance, TestInstance?];
-    return new StatefulGroup(deployment, [owner, instance], await connectTo(instance));
+    const group = new StatefulGroup(deployment, [owner, instance], await connectTo(instance));
+    group.writeRecord(INPUT);
+    return group;
   }
 
   get cluster(): FakeDeployment['cluster'] {
@@ -145,11 +147,18 @@ export class StatefulGroup {
     return new ScriptedMember(connection, { groupId: this.groupId, topology });
   }
 
-  /** Starts a member, and waits until it has a task. */
+  /** Starts a member, waits until it has a task, and writes a record to each of its changelogs. */
   async start(topology = counting(), instanceId: string | null = null): Promise<ScriptedMember> {
     const member = this.member(topology, instanceId);
     await runs(member);
+    for (const { stateChangelogTopics = [] } of topology.subtopologies ?? [])
+      for (const { name = '' } of stateChangelogTopics) this.writeRecord(name);
     return member;
+  }
+
+  /** Headgate does not protect an input or a changelog that has never had a record. */
+  writeRecord(topic: string): void {
+    this.cluster.kafka.partition(topic, 0).put(Buffer.from('key'), Buffer.from('value'));
   }
 
   /** Runs a member that commits offset 7 and leaves, and waits until Headgate has stored that. */
@@ -191,9 +200,11 @@ export class StatefulGroup {
     }
   }
 
+  /** Of the new topics, only {@link INPUT} gets a record. */
   createTopicsAgain(...names: readonly string[]): void {
     this.deleteTopics(...names);
     for (const name of names) this.cluster.setTopic(name, PARTITIONS.length);
+    if (names.includes(INPUT)) this.writeRecord(INPUT);
   }
 
   /** Changes what the brokers report of the test's topics, until `cluster.restoreHandlers`. */
