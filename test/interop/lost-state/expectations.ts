@@ -103,7 +103,7 @@ export const RECREATED_CHANGELOG_REFUSAL: Refusal = {
 export const REFUSALS: readonly Refusal[] = [
   {
     scenario: SHIFTED_NAME,
-    cause: (id) => `a generated name has shifted, so the store of ${id}-${FIRST_CHANGELOG} would`,
+    cause: (id) => `it drops the store of ${id}-${FIRST_CHANGELOG} and adds one`,
     expectOutput: exactly(everyKey(1, 2, 3)),
     recoveries: [
       { wayOut: formerNames('storeName'), output: everyKey(4) },

@@ -51,7 +51,7 @@ export const ACCEPT_LOSS: WayOut = {
     const dryRun = await app.headgate(...args);
     expect(dryRun).to.contain('Add --execute');
     if (dryRun.includes('If a producer has created the topic again')) {
-      const existing = (await app.internalTopics()).filter((topic) => args.includes(topic));
+      const existing = (await app.internalTopics()).filter((topic) => dryRun.includes(topic));
       await app.deleteTopics(...existing);
     }
     await app.headgate(...args, '--execute');

@@ -42,6 +42,7 @@ import org.apache.kafka.streams.state.WindowStore;
  * repartitionName  the same for the repartition topic before that count
  * secondStoreName  the same for the count of in2
  * joinStoreNames   the same for the two stores of the join in "windows"
+ * furtherStores    the number of further counts of the input, which have names and no output
  * partitions       the partition count of the edit "repartition", by default that of its input
  * in2, out2        the input and the output that edits add
  * </pre>
@@ -139,6 +140,9 @@ final class DslCatalogue {
         afterBase(result).to(out);
         if (has(Edit.SINK)) input.to(out2);
         if (has(Edit.STORE)) input.groupByKey().count(Materialized.as("audit"));
+        for (int index = 0; index < options.path("furtherStores").asInt(); index++) {
+            input.groupByKey().count(Materialized.as("further" + index));
+        }
         if (has(Edit.APPENDED_COPY)) builder.stream(in2).to(out2);
         if (has(Edit.APPENDED)) countSecondInput();
         if (has(Edit.TWO_GROUPINGS)) {
