@@ -129,8 +129,9 @@ export const EXCEPTIONS = {
 
   noTopicIds: unnoticedLoss('the cluster reports no topic ids'),
   untrackedTopic: unnoticedLoss('the topic matches a pattern'),
-  assumedReset: unnoticedLoss('the stopped group has no offsets above 0'),
+  assumedReset: unnoticedLoss('the stopped group looks reset'),
   unknownStop: unnoticedLoss('does not know the offsets at the stop'),
+  firstRecords: unnoticedLoss('an input gets its first records less than a second before'),
   recreatedTableInput: unnoticedLoss("an input that is also a table's changelog"),
   earlierLoss: unnoticedLoss("the loss precedes the group's migration"),
   forgottenReader: knownGap(12, 'before the heartbeat of a member that was reading it'),
