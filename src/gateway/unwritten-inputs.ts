@@ -14,6 +14,7 @@ import type { TopicMetadata } from '../../machines/model/topics.ts';
 import { namesOf } from '../../machines/topology/topic-uses.ts';
 import type { UpstreamTopics } from '../cluster/upstream-topics.ts';
 import type { OffsetSource } from '../lag/ports.ts';
+import { withTimeout } from '../lib/with-timeout.ts';
 
 export type UnwrittenInputsDependencies = {
   readonly coordinator: () => Pick<GroupCoordinator, 'view'>;
@@ -27,6 +28,8 @@ type Verdict = 'unwritten' | 'written' | 'unknown';
 const INTERVAL_MS = 500;
 /** The interval grows by this time for each measured partition, which bounds the load. */
 const PARTITION_MS = 5;
+/** A broker that does not answer would otherwise leave every verdict outdated until its request fails. */
+const MEASUREMENT_TIMEOUT_MS = 2_000;
 
 export class UnwrittenInputs implements GroupWatcher {
   readonly #deps: UnwrittenInputsDependencies;
@@ -62,7 +65,7 @@ export class UnwrittenInputs implements GroupWatcher {
   }
 
   async #measureAll(): Promise<void> {
-    const { topics } = this.#deps;
+    const { topics, clock } = this.#deps;
     const all = this.#groups.values().flatMap(({ inputs }) => inputs);
     const verdicts = new Map<string, Verdict>();
     const measurements: Promise<unknown>[] = [];
@@ -73,7 +76,8 @@ export class UnwrittenInputs implements GroupWatcher {
       const topic = topics.view().topic(name);
       if (former === 'written' || topic?.topicId !== topicId) continue;
       partitions += topic.partitionCount;
-      measurements.push(this.#measure(topic, former).then((next) => verdicts.set(topicId, next)));
+      const measured = withTimeout(clock, MEASUREMENT_TIMEOUT_MS, this.#measure(topic, former));
+      measurements.push(measured.then((next = 'unknown') => verdicts.set(topicId, next)));
     }
     await Promise.all(measurements);
     this.#verdictsById = verdicts;

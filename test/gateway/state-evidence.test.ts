@@ -17,8 +17,6 @@ function watch({ coordinator }: GuardedGroup): () => Promise<boolean> {
     coordinator: () => ({ view: () => coordinator.entry, knownTopics: { recordStop } }),
     upstream: { withCoordinator: async () => ({ errorCode: 0, topics: [] }) },
     topics: { view: () => coordinator.context().topics, ensureCurrent: async () => true },
-    placeholders: () => ({ wasEvictedSince: async () => false }),
-    settings: { group: () => coordinator.context().settings },
     behaviour: coordinator.behaviour,
     clock: new ManualClock(),
     log: new RecordingLogger(),
@@ -47,10 +45,11 @@ describe('StateEvidence', () => {
     const group = new GuardedGroup();
     group.run(topologyOf('T'), 'A');
     group.stop();
-    group.offsets.set('in', 2n);
+    const stored = () => group.coordinator.entry.group?.knownTopics.offsetsAtStop;
+    const first = stored();
+    group.reset('in', 2n);
     group.stop();
-    group.delete('app-store-changelog');
-    expect(group.start('B', topologyOf('T'))).to.equal(null);
+    expect([first?.length, stored()]).to.deep.equal([1, first]);
   });
 
   for (const hasLoss of [true, false]) {

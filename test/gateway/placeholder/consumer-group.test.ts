@@ -94,17 +94,6 @@ describe('a placeholder as a member of a consumer group', () => {
     await joined();
   }
 
-  /** Makes one attempt to rejoin, which ends with the lost response to its first JoinGroup. */
-  async function failRejoin(): Promise<void> {
-    onResponse = (name) => {
-      if (name === 'JoinGroup') throw TIMEOUT;
-      return undefined;
-    };
-    giveUpIdentity();
-    expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
-    onResponse = () => undefined;
-  }
-
   /** Returns the owned partition counts, after checking that the broker keeps those topics' offsets. */
   function owned(): Record<string, number> {
     const [member = expect.fail('No member')] = group.describe().members;
@@ -176,46 +165,17 @@ describe('a placeholder as a member of a consumer group', () => {
     placeholders.groupChanged('g', 'Assigning');
     await joined();
     expect(owned()).to.deep.equal({ other: 2, narrow: 0 });
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
-  });
-
-  it('still notices an eviction', async () => {
-    await joined();
-    group.expireSessions();
-    await handOver();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
   });
 
   // The rejoin consists of two JoinGroup requests and a SyncGroup, and its repetition of four requests.
   for (const lost of [[2], [3], [2, 3], [2, 4], [2, 5], [2, 6]]) {
-    it(`is not evicted by a rejoin that loses the responses ${lost.join(' and ')}`, async () => {
+    it(`gets its partitions in a rejoin that loses the responses ${lost.join(' and ')}`, async () => {
       await joined();
       topics = reading({ wide: 4 });
       await rejoinLosing(lost);
       expect(owned()).to.deep.equal({ wide: 4 });
-      expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
     });
   }
-
-  it('notices an eviction between failed rejoins, even before it has rejoined', async () => {
-    await joined();
-    for (let count = 0; count < 3; count++) await failRejoin();
-    group.expireSessions();
-    await failRejoin();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
-    await joined();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
-    await clock.advance(1_000);
-    await handOver();
-    expect(await placeholders.wasEvictedSince('g', clock.monotonicMs())).to.equal(false);
-  });
-
-  it('notices an eviction just before its JoinGroup', async () => {
-    await joined();
-    onResponse = (name) => void (name === 'DescribeGroups' && group.expireSessions());
-    await handOver();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
-  });
 
   it('cannot be converted while it opens the group for classic members', async () => {
     const convertible: string[] = [];
@@ -268,10 +228,9 @@ describe('a placeholder as a member of a consumer group', () => {
       'SyncGroup',
     ]);
     expect(owned()).to.deep.equal({ narrow: 1, wide: 3 });
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
   });
 
-  it('converts a placeholder of release 0.9.2 once, which is no eviction', async () => {
+  it('converts a placeholder of release 0.9.2 once', async () => {
     setLegacyPlaceholder('store');
     group.offsets.set('former 0', 5n);
     expect(await joined()).to.include('LeaveGroup');
@@ -280,10 +239,9 @@ describe('a placeholder as a member of a consumer group', () => {
       { narrow: 1, wide: 3, former: 0 },
     ]);
     expect(await handOver()).to.deep.equal(HANDOVER);
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
   });
 
-  it('is not evicted by the repeated conversion of an inherited placeholder of release 0.9.2', async () => {
+  it('converts an inherited placeholder of release 0.9.2 although the response to its leave is lost', async () => {
     setLegacyPlaceholder('store');
     placeholders.inherit('g');
     onResponse = (name) => {
@@ -292,22 +250,7 @@ describe('a placeholder as a member of a consumer group', () => {
     };
     expect(await placeholders.ensureJoined('g')).to.equal('unavailable');
     await joined();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
-  });
-
-  it('notices the eviction of an inherited placeholder that it could not describe at first', async () => {
-    await joined();
-    start();
-    onResponse = () => {
-      onResponse = () => undefined;
-      throw TIMEOUT;
-    };
-    placeholders.inherit('g');
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(false);
-    group.expireSessions();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
-    await joined();
-    expect(await placeholders.wasEvictedSince('g', 0)).to.equal(true);
+    expect([group.protocolType, owned()]).to.deep.equal(['consumer', { narrow: 1, wide: 3 }]);
   });
 
   it("does not convert another store's placeholder in a group with members", async () => {
