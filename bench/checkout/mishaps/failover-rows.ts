@@ -68,6 +68,9 @@ function failoverRow(id: string, title: string, migrates: boolean): Row {
         await Promise.allSettled(preparations);
         await clusters.stopMirrorMaker();
         const app = applicationOn(clusters.spare, applicationId, mode);
+        // The manual's failover confirms the offsets, because the changelogs have stayed behind.
+        const confirmation = ['reset-offsets', applicationId, '--all-topics', '--to-current'];
+        if (app.isOnHeadgate) await app.headgate('groups', ...confirmation, '--execute');
         return compare(await clusters.failOver(app), EACH_ONCE);
       };
     },

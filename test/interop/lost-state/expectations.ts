@@ -42,7 +42,7 @@ export type Refusal = {
   readonly recoveries: readonly [Recovery, ...Recovery[]];
 };
 
-const FIRST_CHANGELOG = 'KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog';
+export const FIRST_CHANGELOG = 'KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog';
 
 function exactly(expected: Values): Refusal['expectOutput'] {
   return (output) => expect(output).to.deep.equal(expected);
@@ -194,7 +194,7 @@ export async function expectNoRefusal(
 }
 
 /** Compares the output of the one running instance, and again after it has committed and closed. */
-async function expectResults(
+export async function expectResults(
   app: RoundApplication,
   output: Values,
   secondOutput: Values,

@@ -5,11 +5,11 @@ import { extendedSuite } from '../../support/extended.ts';
 import { toolClasses } from '../../support/kafka/kafka-tools.ts';
 import { kafkaTool } from '../../support/oracle.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
+import { RESET_TOOL } from './case-steps.ts';
 import { everyKey, RoundApplication, type Variant } from './round-application.ts';
+import { REPARTITIONED_COUNT } from './scenarios.ts';
 import { type ConcurrentTest, concurrently, useSite } from './site.ts';
 
-const RESET_TOOL = 'org.apache.kafka.tools.StreamsResetter';
-const REPARTITIONED_COUNT = { shape: 'dsl', base: 'count', edits: ['repartition'] };
 /** A classic instance does not leave when it closes. */
 const CLASSIC = { protocol: 'classic', config: { 'session.timeout.ms': 10_000 } };
 const DIRECT: Variant = { mode: 'direct', guarantee: 'at-least-once' };

@@ -11,17 +11,10 @@ import {
   RUNNING_GROUP_REFUSAL,
   STOPPED_GROUP_REFUSAL,
 } from './expectations.ts';
-import { everyKey, RoundApplication, type Variant } from './round-application.ts';
-import { READ_REPARTITION, type Scenario } from './scenarios.ts';
+import { everyKey } from './round-application.ts';
+import { READ_REPARTITION } from './scenarios.ts';
 import { type ConcurrentTest, concurrently, type Site, useSite } from './site.ts';
-
-/** Neighbours differ in the guarantee. */
-const VARIANTS: readonly Variant[] = [
-  { mode: 'direct', guarantee: 'at-least-once' },
-  { mode: 'gateway', guarantee: 'exactly-once' },
-  { mode: 'gateway', guarantee: 'at-least-once' },
-  { mode: 'direct', guarantee: 'exactly-once' },
-];
+import { nth, testOf, VARIANTS } from './variants.ts';
 
 /** Compaction starts within a second, and no producer creates a topic that has been deleted. */
 function brokerOf(version: string): Broker {
@@ -31,34 +24,6 @@ function brokerOf(version: string): Broker {
       'log.cleaner.backoff.ms': 1_000,
       'log.cleaner.min.cleanable.ratio': 0.01,
       'auto.create.topics.enable': 'false',
-    },
-  };
-}
-
-function nth<T>(items: readonly T[], index: number): T {
-  return items[index % items.length] as T;
-}
-
-function testOf(
-  site: () => Site,
-  { id, title, version }: Scenario,
-  variant: Variant,
-  outcome: string,
-  check: (app: RoundApplication) => Promise<void>,
-): ConcurrentTest {
-  const applicationId = `${id}-${variant.mode}-${variant.guarantee}`;
-  return {
-    title: `${outcome} when ${title} (${applicationId})`,
-    async run() {
-      const app = new RoundApplication(applicationId, site(), variant, version);
-      try {
-        await check(app);
-      } catch (error) {
-        console.log(`      ${app.id} failed: ${error}\n${app.problems().join('\n')}`);
-        throw error;
-      } finally {
-        await app.stop();
-      }
     },
   };
 }

@@ -20,6 +20,10 @@ import type { Site } from './site.ts';
 export const KEYS: readonly string[] = Array.from({ length: 12 }, (_, index) => `k${index}`);
 const DAY_MS = 86_400_000;
 const WAIT_MS = 100_000;
+/** Every refusal prints one of these commands. */
+const REFUSAL = /"headgate groups (accept-loss|reset-offsets) /;
+/** The subcommands that use the Kafka protocol, and so need the credentials of a secured cluster. */
+const CLIENT_COMMANDS = new Set(['delete-internal-topics', 'reset-offsets', 'topology']);
 
 /** Kafka's two protocols, and Headgate without and with the Java library. */
 export type CoordinatorKind = 'classic' | 'streams' | 'gateway' | 'direct';
@@ -160,14 +164,15 @@ export class RoundApplication extends DirectApplication {
   }
 
   /**
-   * Waits until every instance has logged a refusal, and returns one such line. An instance must
+   * Waits until these instances have logged a refusal, and returns one such line. An instance must
    * also fail, unless it is killable, because its thread may then be blocked.
    */
-  async refusal(): Promise<string> {
+  async refusal(names = this.instances): Promise<string> {
     let line = '';
-    for (const [name, jvm] of this.#instances) {
+    for (const name of names) {
+      const jvm = this.jvmOf(name);
       const isRefusal = (text: string) =>
-        text.includes(`clientId=${this.id}-${name}-`) && text.includes('groups accept-loss');
+        text.includes(`clientId=${this.id}-${name}-`) && REFUSAL.test(text);
       line = await this.waitFor(`a refusal in the log of ${name}`, async () =>
         jvm.log.find(isRefusal),
       );
@@ -228,7 +233,10 @@ export class RoundApplication extends DirectApplication {
   /** Runs `headgate` with these arguments against the site, and returns its status and output. */
   async command(...args: readonly string[]): Promise<{ code: unknown; output: string }> {
     const environment = { HEADGATE_ADMIN: this.site.coordinator.admin };
-    const child = new HeadgateProcess(args, [], mainFile, environment);
+    const { clientConfig } = this.cluster;
+    const logsIn = clientConfig !== undefined && CLIENT_COMMANDS.has(args[1] ?? '');
+    const credentials = logsIn ? ['--command-config', clientConfig] : [];
+    const child = new HeadgateProcess([...args, ...credentials], [], mainFile, environment);
     const code = await child.exited;
     return { code, output: [...child.out, ...child.err].join('\n') };
   }

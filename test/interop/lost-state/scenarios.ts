@@ -26,17 +26,17 @@ export type Scenario = {
 };
 
 export const COUNT = { shape: 'dsl', base: 'count' };
-const REPARTITIONED_COUNT = { ...COUNT, edits: ['repartition'] };
+export const REPARTITIONED_COUNT = { ...COUNT, edits: ['repartition'] };
 /** The keys that get a record between the deletion of a changelog and the drain. */
 export const EARLY_KEYS = KEYS.slice(0, 4);
 
 /** Waits until the results of three rounds are committed. */
-async function processThreeRounds(app: RoundApplication): Promise<void> {
+export async function processThreeRounds(app: RoundApplication): Promise<void> {
   await app.process([1, 2, 3]);
   await app.values(app.output, 3 * KEYS.length);
 }
 
-async function restartWithFourthRound(app: RoundApplication): Promise<void> {
+export async function restartWithFourthRound(app: RoundApplication): Promise<void> {
   await app.start('a');
   await app.write([4]);
 }
@@ -170,26 +170,41 @@ async function waitForCompaction(app: RoundApplication): Promise<void> {
   await app.waitFor('the compaction', isCompacted);
 }
 
-/** With one partition, one instance writes the repartition topic, and the other reads it. */
+/**
+ * Stops an application whose third round is unread in its repartition topic, and returns that topic.
+ * It must have one partition, so that one instance writes the topic, and the other reads it.
+ */
+export async function leaveUnreadRound(app: RoundApplication): Promise<string> {
+  await Promise.all([app.start('a'), app.start('b')]);
+  await app.settled(2);
+  await app.process([1, 2]);
+  await app.values(app.output, 2 * KEYS.length);
+  const topic = (await app.internalTopics()).find((name) => name.endsWith('-repartition'));
+  if (topic === undefined) throw new Error(`${app.id} has no repartition topic`);
+  await app.commitsEnd(topic);
+  const readByA = await app.cluster.client.call('processed', { name: `${app.id}-a` });
+  const [writer, reader] = readByA === 0 ? (['b', 'a'] as const) : (['a', 'b'] as const);
+  await app.update(reader, { paused: true });
+  await app.process([3]);
+  await app.close(writer);
+  await app.stopAll();
+  return topic;
+}
+
+/** Writes one record to a stopped application, and skips it as docs/troubleshooting.md advises. */
+export async function skipOneRecord(app: RoundApplication): Promise<void> {
+  const { id, input: topic } = app;
+  await app.cluster.client.call('produce', { topic, partition: 0, key: 'bad', now: true });
+  const [end] = (await app.cluster.client.call('endOffsets', { topic })) as number[];
+  const skip = ['--topic', `${topic}:0`, '--to-offset', `${end}`];
+  await app.headgate('groups', 'reset-offsets', id, ...skip, '--execute');
+}
+
 export const UNREAD_REPARTITION: Scenario = {
   id: 'unread',
   title: 'a repartition topic with unread records is deleted in a full stop',
   version: { ...REPARTITIONED_COUNT, tasks: 1 },
-  async cause(app) {
-    const topic = `${app.id}-spread-repartition`;
-    await Promise.all([app.start('a'), app.start('b')]);
-    await app.settled(2);
-    await app.process([1, 2]);
-    await app.values(app.output, 2 * KEYS.length);
-    await app.commitsEnd(topic);
-    const readByA = await app.cluster.client.call('processed', { name: `${app.id}-a` });
-    const [writer, reader] = readByA === 0 ? (['b', 'a'] as const) : (['a', 'b'] as const);
-    await app.update(reader, { paused: true });
-    await app.process([3]);
-    await app.close(writer);
-    await app.stopAll();
-    await app.deleteTopics(topic);
-  },
+  cause: async (app) => app.deleteTopics(await leaveUnreadRound(app)),
   carryOn: restartWithFourthRound,
 };
 

@@ -58,15 +58,19 @@ export const ACCEPT_LOSS: WayOut = {
   },
 };
 
-/** These are the steps of the section to which the refusal links. */
+/** These are the steps of "Resetting an application" in the manual. */
+export async function resetApplication(app: RoundApplication): Promise<void> {
+  const rewind = ['reset-offsets', app.id, '--all-input-topics', '--to-earliest'];
+  await app.headgate('groups', ...rewind, '--execute');
+  await app.headgate('groups', 'delete-internal-topics', app.id, '--execute');
+  app.deleteLocalState('a', 'b');
+}
+
 export const RESET: WayOut = {
   title: 'a reset',
   async follow(app, refusal) {
     expect(refusal).to.contain('docs/application-changes.md#resetting-an-application');
-    const rewind = ['reset-offsets', app.id, '--all-input-topics', '--to-earliest'];
-    await app.headgate('groups', ...rewind, '--execute');
-    await app.headgate('groups', 'delete-internal-topics', app.id, '--execute');
-    app.deleteLocalState('a', 'b');
+    await resetApplication(app);
   },
 };
 
