@@ -70,12 +70,8 @@ async function findingsOf({ app, gateway }: Running): Promise<Diagnosis['finding
   return response.diagnosis.findings;
 }
 
-/** Replaces both instances, and expects a warning about the update only if its text is given. */
-async function rollOut(running: Running, version: Version, warning?: RegExp): Promise<void> {
-  for (const _ of [0, 1]) await running.rollout.replaceOldest(version);
-  const doubts = (await findingsOf(running)).filter(({ kind }) => kind === 'doubtfulUpdate');
-  expect(doubts.map(({ severity }) => severity)).to.deep.equal(warning ? ['warning'] : []);
-  if (warning) expect(doubts[0]?.text).to.match(warning);
+async function rollOut({ rollout }: Running, version: Version): Promise<void> {
+  for (const _ of [0, 1]) await rollout.replaceOldest(version);
 }
 
 /** Expects that only the new instance stops, and that nothing advises a change to a topic in use. */
@@ -92,16 +88,16 @@ async function expectRefusal(running: Running, version: Version, error: RegExp):
   await expectUndisturbed();
 }
 
-/** Runs `headgate groups topology`, whose request can time out beside the other scenarios. */
-function showTopology({ app, gateway }: Running): Promise<string> {
+/** Runs a subcommand of `headgate groups`, whose request can time out beside the other scenarios. */
+function runGroups({ app, gateway }: Running, ...args: readonly string[]): Promise<string> {
   let errors = '';
-  const show = async () => {
-    const command = new HeadgateProcess(['groups', 'topology', app.id, '--admin', gateway.admin]);
+  const run = async () => {
+    const command = new HeadgateProcess(['groups', ...args, app.id, '--admin', gateway.admin]);
     const status = await command.exited;
     errors = command.err.join('\n');
     return status === 0 ? command.out.join('\n') : undefined;
   };
-  return waitFor('the topology', show, { ...WAIT, details: () => errors });
+  return waitFor(`groups ${args[0]}`, run, { ...WAIT, details: () => errors });
 }
 
 function byKey({ keys }: Digest, read: (key: Digest['keys'][string]) => number): ByKey {
@@ -188,7 +184,7 @@ const SHIFTED_STORE = scenario(
       { epoch: 1, options },
       /Give the store its former generated name.*Materialized\.as.*headgate groups topology/,
     );
-    const shown = await showTopology(running);
+    const shown = await runGroups(running, 'topology');
     const [storeName] = /KSTREAM-AGGREGATE-STATE-STORE-\d+/.exec(shown) ?? expect.fail(shown);
     await rollOut(running, { epoch: 1, options: { ...options, storeName } });
     await running.app.expectExactOutput();
@@ -197,12 +193,14 @@ const SHIFTED_STORE = scenario(
 
 const FIRST_NAME = scenario(
   'first-name',
-  "warns that a store's first name resets it, and loses no record under at-least-once",
+  "refuses a store's first name, and loses no record under at-least-once after accept-loss",
   { ...AT_LEAST_ONCE, base: 'count', named: false },
   async (running) => {
     const { app } = running;
     const version = { epoch: 1, options: { storeName: 'counts' } };
-    await rollOut(running, version, /STATE-STORE-\d+-changelog.*first-name-counts-changelog/);
+    await expectRefusal(running, version, /drops the store of .*STATE-STORE-\d+-changelog/);
+    await runGroups(running, 'accept-loss', '--execute');
+    await rollOut(running, version);
     const { keys } = await expectOutput(app, 'records', { mayRepeat: true });
     const restarted = Object.values(keys).filter(({ n, last }) => Number(last) < n);
     expect(restarted).not.to.have.length(0);
@@ -223,10 +221,10 @@ const MERGED_INPUT = scenario(
 
 const LAST_PIPELINE = scenario(
   'pipeline',
-  'rolls out a last unnamed count with the warning, and keeps the counts under at-least-once',
+  'rolls out a last unnamed count, and keeps the counts under at-least-once',
   { ...AT_LEAST_ONCE, base: 'count', named: false },
   async (running) => {
-    await rollOut(running, { epoch: 1, options: { edits: ['appended'] } }, /adds .* and keeps /);
+    await rollOut(running, { epoch: 1, options: { edits: ['appended'] } });
     await running.rollout.expectSecondOutput();
     await expectOutput(running.app, 'last count', { mayRepeat: true });
   },
@@ -245,11 +243,11 @@ const FOREIGN_KEY_JOIN = scenario(
 
 const OPTIMIZATION = scenario(
   'optimize',
-  'rolls out the reuse of a source topic as a changelog with the warning, and with exact output',
+  'rolls out the reuse of a source topic as a changelog, with exact output',
   { ...EXACT, base: 'count', edits: ['lookup'] },
   async (running) => {
     const options = { config: { 'topology.optimization': 'all' } };
-    await rollOut(running, { epoch: 1, options }, /optimize-customers-changelog/);
+    await rollOut(running, { epoch: 1, options });
     await running.app.expectExactOutput();
   },
 );

@@ -49,12 +49,6 @@ export class Operator {
     await this.sees(['list'], new RegExp(`${this.#app.id} .*Empty`));
   }
 
-  /** Deletes a dropped repartition topic, after the second check that the manual asks for. */
-  async deleteDroppedTopic(name: string): Promise<void> {
-    await this.stopInputAndWait();
-    await this.#app.cluster.client.call('deleteTopics', { topics: [`${this.#app.id}-${name}`] });
-  }
-
   /** Runs the manual's commands for a reset. */
   async reset(): Promise<void> {
     for (const line of blockWith('delete-internal-topics').trim().split('\n')) {

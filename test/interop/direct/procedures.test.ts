@@ -57,7 +57,6 @@ const GLOBAL_TABLE = procedure(
     await app.update(paused, { paused: false });
     await operator.stopInputAndWait();
     await operator.stopAll();
-    await operator.deleteDroppedTopic('customer-repartition');
     operator.deleteLocalState('a', 'b');
     await operator.start(['a', 'b'], 0, { edits: ['global-join'] });
     await resumeInput(app);
@@ -128,9 +127,9 @@ const UNREAD_TOPIC = procedure(
 
 const SHIFTED_FIX = procedure(
   'shifted-fix',
-  "warns of a canary's fix that shifts the name of its table, and rolls out the former name",
+  "refuses a canary's fix that shifts the name of its table, and rolls out the former name",
   { base: 'copy', named: false },
-  async (app, operator) => {
+  async (app, operator, gateway) => {
     const canary = { edits: ['lookup'] };
     await operator.start(['c'], 1, canary);
     await operator.stop('a');
@@ -138,14 +137,11 @@ const SHIFTED_FIX = procedure(
     await app.progresses();
     await operator.stop('c');
     await operator.sees(['why', app.id, '--steps'], /returned from topology epoch 1 to 0/);
-    await operator.start(['d'], 1, { edits: ['filter', 'lookup'] });
-    await operator.sees(
-      ['describe', app.id],
-      /^Degraded: .*compared with epoch 1, it drops .*STATE-STORE.*starts empty/m,
+    const options = { shape: 'dsl', base: 'copy', named: false, edits: ['filter', 'lookup'] };
+    expect(await new Rollout(app, gateway).failureOf({ epoch: 1, options })).to.match(
+      /drops the store of .*STATE-STORE.* and adds one, which would start empty/,
     );
-    await operator.stop('d');
-    await app.group('the return', ({ topology }) => topology?.epoch === 0);
-    await operator.start(['c'], 2, canary);
+    await operator.start(['c'], 1, canary);
     await operator.stop('b');
     await app.settled(1);
     await app.progresses();
@@ -178,14 +174,15 @@ const KEPT_DISK = procedure(
 
 const NEXT_EPOCH = procedure(
   'next-epoch',
-  'undoes a completed rollout that renamed a store with the next epoch, as its warning advises',
+  'undoes a completed rollout that renamed a store after accept-loss, with the next epoch',
   { base: 'count' },
   async (app, operator) => {
+    const acceptance = ['accept-loss', app.id, '--topic', `${app.id}-counts-changelog`];
+    await operator.sees([...acceptance, '--execute'], /Accepted the loss/);
     await operator.start(['c'], 1, { storeName: 'renamed' });
     await operator.stop('a', 'b');
     await app.settled(1);
     await app.progresses();
-    await operator.sees(['describe', app.id], /may lose state.*restore the former operators/s);
     await operator.start(['a'], 2);
     await operator.stop('c');
     await app.settled(1);

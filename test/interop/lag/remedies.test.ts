@@ -186,13 +186,12 @@ const FULL_STOP = underBothGuarantees(
     await stopLast(app, 'a');
     await app.produce(1, { topic: `${app.id}-regroup-repartition`, key: 'late' });
     expect(await lagAfterWait()).not.to.include('is idle');
+    await start('a', { shape: 'count', regroup: 'renamed' });
+    expect(await refusalOf(app, 'a')).to.include('#emptying-the-repartition-topics');
     await start('a', { shape: 'count' });
     await expectEachOnce(app, 101);
     await stopLast(app, 'a');
     expect(await lagAfterWait()).to.include('is idle');
-    await start('a', { shape: 'count', regroup: 'renamed' });
-    expect(await refusalOf(app, 'a')).to.include('#dropping-a-repartition-topic');
-    await follow(app, blockWith('--delete --topic'));
     await start('a', { shape: 'count', regroup: 'renamed' });
     await app.running();
     await produceRange(app, 100, 200);

@@ -52,8 +52,9 @@ export function blockWith(text: string): string {
     .flatMap((page) => [...page.matchAll(/^ *```\w+\n(.*?)^ *```$/gms)])
     .map(([, block = '']) => block)
     .filter((block) => block.includes(text));
-  expect(blocks, `the blocks with "${text}"`).to.have.length(1);
-  return blocks.join('');
+  const distinct = [...new Set(blocks)];
+  expect(distinct, `the blocks with "${text}"`).to.have.length(1);
+  return distinct.join('');
 }
 
 /** Runs commands with the application's names and these values in place of the manual's examples. */
