@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { startDirectClient } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { extendedSuite } from '../../support/extended.ts';
+import type { Acl } from '../../support/kafka/acls.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { GATEWAY_ACLS, startSecureCluster } from '../../support/kafka/secure-cluster.ts';
 import { requireKafka } from '../../support/prerequisites.ts';
@@ -20,9 +21,13 @@ const ON_KAFKA_3 = new Set([
   ...['skip-then-loss', 'earlier-loss', 'all-deleted', 'to-latest', 'one-input', 'returned'],
 ]);
 
+const OPTIONAL_ACLS = CASES.filter(({ needsRead }) => needsRead).map(
+  ({ id }): Acl => ['READ', 'TOPIC', `${id}-direct-exactly-once-*`],
+);
+
 type SecureSite = Site & { openGateway(): Promise<MeteredGateway> };
 
-/** Headgate has only the ACLs that docs/security.md requires. All other clients are super users. */
+/** Headgate has the ACLs that docs/security.md requires, and READ for some cases. Clients are super users. */
 function useSecureSite(version: string): () => SecureSite {
   const cleanUps = new AsyncDisposableStack();
   let site: SecureSite;
@@ -37,6 +42,7 @@ function useSecureSite(version: string): () => SecureSite {
       ...GATEWAY_ACLS,
       ['DESCRIBE_CONFIGS', 'TOPIC', '*'],
       ['DESCRIBE_CONFIGS', 'CLUSTER', 'kafka-cluster'],
+      ...OPTIONAL_ACLS,
     ]);
     const [brokers, clientConfig] = [secure.secureBootstrap, secure.clientConfig('admin')];
     const client = cleanUps.adopt(startDirectClient(brokers, { clientConfig }), (jvm) =>
