@@ -3,10 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Group } from '../../machines/model/group.ts';
+import type { OffsetsDigest } from '../../machines/model/known-topics.ts';
 import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
+import { summarizeCommits } from '../../src/gateway/group-commits.ts';
 import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
 import { extended } from '../support/extended.ts';
 import { FakeIo } from '../support/fake-io.ts';
+import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
 import { CHANGELOG, GROUP, runCountingGroup } from '../support/gateway/counting-group.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import { HeadgateProcess } from '../support/headgate-process.ts';
@@ -88,6 +91,7 @@ function describeStore(store: string): void {
     it('are kept by the release, also when it changes the group', async () => {
       deployment.cluster.setTopic('more', 2);
       const { stopped } = await upgrade(['in', 'more'], ['in']);
+      expect(stopped?.knownTopics.rejoinedAtMs).to.be.above(0);
       expect(stopped?.previousTopology?.subtopologies[0]?.sourceTopics).to.include('more');
       expect(stopped?.knownTopics.topics.map(({ name }) => name)).to.have.members([
         'in',
@@ -102,6 +106,33 @@ function describeStore(store: string): void {
       expect(loaded?.groupEpoch).to.be.above(stopped?.groupEpoch ?? Infinity);
       expect(loaded?.knownTopics.topics).to.deep.equal(stopped?.knownTopics.topics);
       expect(loaded?.previousTopology).to.deep.equal(stopped?.previousTopology);
+    });
+
+    it('protect a group that the release has stopped, whose digests this build computes too', async () => {
+      const { cluster } = deployment;
+      const offsets = {
+        unread: [0n, 0n],
+        wide: Array.from({ length: 12 }, (_, partition) => BigInt(partition) << 52n),
+      };
+      const commits = new Map([['in', new Map([[0, { offset: 5n, isOwn: true }]])]]);
+      for (const [name, values] of Object.entries(offsets)) {
+        cluster.setTopic(name, values.length);
+        for (const [partition, offset] of [...values.entries()].reverse()) {
+          cluster.group(GROUP).offsets.set(offsetKey(name, partition), offset);
+          commits.getOrInsert(name, new Map()).set(partition, { offset, isOwn: false });
+        }
+      }
+      await withRelease(async (address) => {
+        await run(address);
+        await waitFor('the placeholder to leave', () => cluster.group(GROUP).members.length === 0);
+      });
+      const { loaded } = await upgrade();
+      const digestsOf = (topics?: readonly OffsetsDigest[] | null) =>
+        topics?.map(({ name, digest }) => [name, digest]);
+      expect(digestsOf(loaded?.knownTopics.offsetsAtStop)).to.deep.equal(
+        digestsOf(summarizeCommits(commits, { topic: () => undefined })),
+      );
+      await expectToNoticeALoss();
     });
 
     it('keep a loss that the release has noticed in a group of its own', async () => {
@@ -138,7 +169,11 @@ function describeStore(store: string): void {
       const topics = stopped?.knownTopics.topics.map((topic) =>
         topic.name === CHANGELOG ? { ...topic, topicId: UNKNOWN_TOPIC_ID } : topic,
       );
-      expect(loaded?.knownTopics).to.deep.equal({ ...stopped?.knownTopics, topics, isReset: true });
+      expect(loaded?.knownTopics).to.deep.equal({
+        ...stopped?.knownTopics,
+        topics,
+        rejoinedAtMs: null,
+      });
       await expectToNoticeALoss();
     });
   });

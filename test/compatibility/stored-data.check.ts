@@ -97,7 +97,7 @@ describe('the data that a release wrote', function () {
               },
             ],
             offsetsAtStop: [{ ...input, digest: -1_715_479_428_917_676_250n }],
-            isReset: false,
+            rejoinedAtMs: null,
           });
           expect(previousTopology).to.deep.equal({
             epoch: 0,

@@ -2,6 +2,7 @@
 
 import { expect } from 'chai';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
+import { STREAMS_METADATA } from '../support/fake-kafka/committed-offsets.ts';
 import type { FakeKafka } from '../support/fake-kafka/fake-kafka.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { SERVER_WAIT, type Server } from './build.ts';
@@ -28,7 +29,8 @@ export async function storeLoss(server: Server, kafka: FakeKafka): Promise<void>
     const send = createMember(server, identity);
     await send(joinRequest(inputs));
     await waitForShares(server, STOPPED, [() => send({})]);
-    kafka.coordinator.group(STOPPED).offsets.set('input 0', 5n);
+    const commit = { groupId: STOPPED, key: 'input 0', offset: 5n, metadata: STREAMS_METADATA };
+    kafka.coordinator.offsets.commit(commit);
     await send({ memberEpoch: -1 });
   }
   // The gateway stores the offsets at the stop only after it has answered the leave.

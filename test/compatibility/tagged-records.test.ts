@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { REJOINS_ENDED } from '../../machines/model/known-topics.ts';
 import { decodeRecord, encodeRecord } from '../../src/wire/records/group-record.ts';
 
 const bytes = (...parts: string[]) => Buffer.from(parts.join('').replaceAll(' ', ''), 'hex');
@@ -42,6 +43,11 @@ const METADATA_KEY = bytes('0011 000167');
 const EPOCH_AND_HASH = '0000 00000002 0000000000000003';
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw';
 const TOPIC_ID_BYTES = '000102030405060708090a0b0c0d0e0f';
+
+function rejoinedAt(rejoinedAtMs: number | null) {
+  const knownTopics = { topics: [], offsetsAtStop: null, rejoinedAtMs };
+  return { type: 'groupMetadata', groupId: 'g', value: { ...METADATA, knownTopics } } as const;
+}
 
 /** The recorded stores have only some values of these tagged fields. Never change the bytes, because stores hold them. */
 const CASES = {
@@ -99,7 +105,7 @@ const CASES = {
             { name: 'r', topicId: TOPIC_ID, isLost: false, acceptedUntilMs: 258 },
           ],
           offsetsAtStop: [{ name: 'a', topicId: TOPIC_ID, digest: -2n }],
-          isReset: false,
+          rejoinedAtMs: null,
         },
       },
     },
@@ -114,14 +120,16 @@ const CASES = {
       '00 00',
     ),
   },
-  'a group that was reset, and whose offsets are unknown': {
-    record: {
-      type: 'groupMetadata',
-      groupId: 'g',
-      value: { ...METADATA, knownTopics: { topics: [], offsetsAtStop: null, isReset: true } },
-    },
+  'a group whose placeholder has rejoined': {
+    record: rejoinedAt(258),
     key: METADATA_KEY,
-    value: bytes(EPOCH_AND_HASH, '01 904e 05 01', '01 00 01 00'),
+    // The second tagged field has the tag 10003, 10 bytes and a struct that is not null.
+    value: bytes(EPOCH_AND_HASH, '02 904e 05 01 01 00 00 00', '934e 0a 01 0000000000000102 00'),
+  },
+  'a group whose rejoins have ended': {
+    record: rejoinedAt(REJOINS_ENDED),
+    key: METADATA_KEY,
+    value: bytes(EPOCH_AND_HASH, '02 904e 05 01 01 00 00 00', '934e 0a 01 ffffffffffffffff 00'),
   },
   "a group with its application's defaults": {
     record: {
@@ -178,3 +186,10 @@ for (const [title, { record, key, value }] of Object.entries(CASES)) {
     });
   });
 }
+
+describe('the record of a group that release 0.10.0 has marked as reset', () => {
+  it('is read without that mark', () => {
+    const value = bytes(EPOCH_AND_HASH, '01 904e 05 01', '01 00 01 00');
+    expect(decodeRecord(METADATA_KEY, value)).to.deep.equal(rejoinedAt(null));
+  });
+});

@@ -6,29 +6,30 @@ import { sampleDescription } from '../description/samples.ts';
 import { FakeDeployment, groupOn } from '../support/gateway/fake-deployment.ts';
 import { waitFor } from '../support/wait-for.ts';
 
-const reading = (epoch: number, sourceTopics: string[], store: string, fields = {}) => ({
+const reading = (epoch: number, sourceTopics: string[], stores: string[], fields = {}) => ({
   epoch,
   subtopologies: [
-    { subtopologyId: '0', sourceTopics, stateChangelogTopics: [{ name: store }], ...fields },
+    {
+      subtopologyId: '0',
+      sourceTopics,
+      stateChangelogTopics: stores.map((name) => ({ name })),
+      ...fields,
+    },
   ],
 });
 /** Only this version reads `legacy`, so nothing else makes Headgate look that topic up. */
-const OLD = reading(0, ['in', 'legacy'], 'a-changelog');
+const OLD = reading(0, ['in', 'legacy'], ['a-changelog']);
 const CANARY = {
   epoch: 1,
   subtopologies: [
-    ...reading(1, ['in'], 'b-changelog', { repartitionSinkTopics: ['r'] }).subtopologies,
+    ...reading(1, ['in'], ['a-changelog', 'b-changelog'], { repartitionSinkTopics: ['r'] })
+      .subtopologies,
     { subtopologyId: '1', repartitionSourceTopics: [{ name: 'r' }] },
   ],
 };
-const FIX = reading(1, ['in'], 'a-changelog');
-const KINDS = [
-  'joinRefused',
-  'doubtfulUpdate',
-  'withdrawnTopic',
-  'staleTopology',
-  'noEligibleMember',
-];
+const FIX = reading(1, ['in'], ['a-changelog']);
+const RENAMING_FIX = reading(1, ['in'], ['a-changelog', 'c-changelog']);
+const KINDS = ['joinRefused', 'withdrawnTopic', 'staleTopology', 'noEligibleMember'];
 
 describe('an aborted canary, with default settings', () => {
   let deployment: FakeDeployment;
@@ -79,10 +80,9 @@ describe('an aborted canary, with default settings', () => {
     await push(canary, 1, 'v-canary');
     expect(await described()).to.deep.equal([1, 'v-canary', 'v-canary']);
     const { errorMessage } = await member(OLD).join();
-    const [refusal, doubt] = await warnings();
+    const [refusal] = await warnings();
     expect(refusal?.text).to.include(`STREAMS_TOPOLOGY_FENCED: ${errorMessage?.slice(0, -1)}`);
     expect(refusal?.text).to.include('stop every instance with a higher epoch');
-    expect(doubt?.kind).to.equal('doubtfulUpdate');
 
     expectAccepted(await canary.leave(), 'leave');
     await owner.stop();
@@ -99,30 +99,19 @@ describe('an aborted canary, with default settings', () => {
     expect(withdrawn.text).to.match(/^the withdrawn topology epoch 1 .* repartition topic r$/);
     expectAccepted(await member(OLD).join(), 'restart');
 
+    const renaming = await member(RENAMING_FIX).join();
+    expect(renaming.errorMessage).to.include('it drops the store of b-changelog');
+
     const fix = member(FIX);
     expect(await fix.join()).to.include({ errorCode: 0, topologyDescriptionRequired: true });
     expect(await described()).to.deep.equal([1, undefined, undefined]);
     await push(fix, 1, 'v-fix');
     expect(await described()).to.deep.equal([1, 'v-fix', 'v-fix']);
-    const restored =
-      'it drops b-changelog and adds a-changelog. If a store was renamed, it lacks the records in between';
-    const reason = `compared with epoch 1, ${restored}. Also, it no longer reads r, in which another version may have left records`;
-    expect((await warnings()).map(({ text }) => text.endsWith(reason))).to.deep.equal([true]);
     expect(logged('Topology update withdrawn')).to.deep.equal([
       {
         groupId,
         reason: 'The group returned from topology epoch 1 to 0, because no member has epoch 1',
       },
-    ]);
-    expect(logged('Topology update may lose state')).to.deep.equal([
-      {
-        groupId,
-        topologyEpoch: 1,
-        reason:
-          'it drops a-changelog and adds b-changelog. If a store was renamed, it starts empty',
-      },
-      { groupId, topologyEpoch: 0, reason: restored },
-      { groupId, topologyEpoch: 1, reason },
     ]);
   });
 

@@ -57,7 +57,7 @@ class RunningGroup extends GuardedGroup {
       for (const { name, topicConfigs } of stateChangelogTopics)
         this.configs.set(name, new Map(topicConfigs.map(({ key, value }) => [key, value])));
     }
-    this.offsets.set('in', 1n);
+    this.commit('in', 'in2', 'right');
   }
 
   get group() {
@@ -91,7 +91,7 @@ function startsAfterFullStop(running: Topology, next: Topology): boolean {
     return fixture.group.state === 'Stable';
   };
   fixture.stop(dropped);
-  for (const name of dropped) fixture.delete(name);
+  for (const name of dropped) fixture.emptyTopics.add(name);
   const starts = runs('new', next);
   fixture.stop();
   expect(runs('old', running), 'the rollback').to.equal(true);
@@ -117,7 +117,6 @@ function judge(running: Topology, next: Topology): Outcome {
   expect(fixture.group.members.get('new')?.assigned.active).to.have.length(
     next.subtopologies.length,
   );
-  if (fixture.coordinator.entry.transient.updates.doubt !== undefined) return 'warns';
   return needsEpoch ? 'rolls' : 'same';
 }
 

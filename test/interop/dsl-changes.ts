@@ -2,10 +2,10 @@
 
 export type Base = 'copy' | 'count' | 'windows';
 /**
- * `same` needs no new epoch, `rolls` rolls out, and `warns` rolls out with a warning. `stops` needs a
- * full stop, in which any dropped repartition topic is deleted, and `refused` does not run even then.
+ * `same` needs no new epoch, and `rolls` rolls out. `stops` needs a full stop, in which any dropped
+ * repartition topic is read to its end, and `refused` does not run even then.
  */
-export type Outcome = 'same' | 'rolls' | 'warns' | 'stops' | 'refused';
+export type Outcome = 'same' | 'rolls' | 'stops' | 'refused';
 /** The outcome of a change, and that of its reverse if it is another. */
 export type Outcomes = Outcome | `${Outcome}, back ${Outcome}`;
 /** The options of `DslCatalogue.java` and `StreamsApp.java` that make up a version. */
@@ -62,13 +62,13 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: 'a last pipeline that counts',
     to: edits('appended'),
     named: all('rolls'),
-    generated: { copy: 'rolls', ...stateful('warns') },
+    generated: { copy: 'rolls', ...stateful('rolls') },
   },
   {
     title: 'two aggregations by a new key, added last',
     to: edits('two-groupings'),
     named: all(ONE_WAY),
-    generated: { copy: ONE_WAY, ...stateful('warns, back stops') },
+    generated: { copy: ONE_WAY, ...stateful(ONE_WAY) },
   },
   { title: 'a first pipeline', to: edits('prepended'), ...shifts('stops') },
   { title: 'a global table, declared first', to: edits('first-global'), ...shifts('stops') },
@@ -94,7 +94,7 @@ export const DSL_CHANGES: readonly DslChange[] = [
     ...always(all('stops, back rolls')),
   },
   { title: 'a foreign-key join', to: edits('foreign-key-join'), ...always(all(ONE_WAY)) },
-  { title: 'a join made a leftJoin', to: edits('left-join'), ...always({ windows: 'warns' }) },
+  { title: 'a join made a leftJoin', to: edits('left-join'), ...always({ windows: 'refused' }) },
   // The window's size is part of its changelog's retention.ms.
   { title: 'a longer window', to: edits('longer-window'), ...always({ windows: 'rolls' }) },
   { title: 'a suppress', to: edits('suppress'), ...always(stateful('rolls')) },
@@ -102,7 +102,7 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: 'a count made a reduce',
     to: edits('reduce'),
     named: { count: 'same' },
-    generated: { count: 'warns' },
+    generated: { count: 'refused' },
   },
   { title: 'a store moved into memory', to: edits('in-memory'), ...always(stateful('same')) },
   { title: 'a store without its changelog', to: edits('unlogged'), ...always(stateful('rolls')) },
@@ -112,7 +112,7 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: "a store's first name",
     to: { storeName: 'counts' },
     named: {},
-    generated: { count: 'warns', windows: 'stops' },
+    generated: { count: 'refused', windows: 'refused' },
   },
   {
     title: 'a repartition after the source',
@@ -138,7 +138,7 @@ export const DSL_CHANGES: readonly DslChange[] = [
     title: "optimization that reuses a table's source topic as its changelog",
     from: edits('lookup'),
     to: optimized('lookup'),
-    ...always(all('warns')),
+    ...always(all('rolls, back refused')),
   },
   {
     title: 'optimization that merges two repartition topics',

@@ -4,7 +4,7 @@ import type { GroupEntry } from '../../machines/model/group.ts';
 import type { PatternSearch } from '../../machines/model/patterns.ts';
 import { resolveBehaviour } from '../../machines/model/profile.ts';
 import type { Reachability } from '../../machines/model/reachability.ts';
-import type { TopicsView } from '../../machines/model/topics.ts';
+import { type TopicsView, UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
 import { apply } from '../../machines/state/apply.ts';
 import {
   type HeartbeatRequest,
@@ -102,7 +102,8 @@ export class CoordinatorStep {
       const patterns = request.topology === null ? [] : patternsOf(request.topology);
       const searched =
         patterns.length === 0 ? request : { ...request, patternSearch: this.#search(patterns) };
-      const decision = heartbeat(this.#existingEntry, searched, client, this.#context());
+      const guarded = this.#setup.rollout ? { ...searched, evidence: { commits: [] } } : searched;
+      const decision = heartbeat(this.#existingEntry, guarded, client, this.#context());
       this.#execute(decision);
       const { reply } = decision;
       if (reply.kind === 'response') this.#send(memberId, reply.value, 'current');
@@ -432,13 +433,22 @@ export function inKeyOrder(log: Coordinator['log']): readonly GroupRecord[] {
 type FixedContext = Omit<DecisionContext, 'nowMs' | 'freshIncarnation'>;
 const contexts = new WeakMap<Setup, Map<boolean, FixedContext>>();
 
+/** Makes the coordinator guard the state against a new topology. Without ids, no topic is ever lost. */
+function asInGateway(topics: TopicsView): TopicsView {
+  const topic = (name: string) => {
+    const metadata = topics.topic(name);
+    return metadata && { ...metadata, topicId: UNKNOWN_TOPIC_ID };
+  };
+  return { topic, isGone: () => false };
+}
+
 /** The context is cached per setup because heartbeat handling compares settings by identity. */
 function fixedContext(setup: Setup, sourceExists: boolean): FixedContext {
   const cached = contexts.get(setup)?.get(sourceExists);
   if (cached !== undefined) return cached;
   const counts = partitionCounts(setup);
   if (!sourceExists) delete counts['in'];
-  const topics: TopicsView = topicsOf(counts);
+  const topics = setup.rollout ? asInGateway(topicsOf(counts)) : topicsOf(counts);
   const context: FixedContext = {
     settings: {
       ...GROUP_SETTINGS,

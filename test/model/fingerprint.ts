@@ -9,6 +9,7 @@ import {
 import type { GroupTransientState } from '../../machines/model/transient-state.ts';
 import { hasPart } from '../../machines/model/transient-state.ts';
 import type { HeartbeatRequest } from '../../machines/state/commands.ts';
+import { lastReadyTopology } from '../../machines/topology/known-topics.ts';
 import { GROUP_SETTINGS } from '../support/machines/in-memory-coordinator.ts';
 import { INTERVAL_MS } from './coordinator.ts';
 import type { MoveKind } from './moves.ts';
@@ -32,7 +33,7 @@ import { type Coordinator, type ModelState, OFFLINE, type PendingRun } from './s
  * - Per-task assignment epochs affect only offset commits, which are not modelled.
  * - Clients report in every heartbeat, so the state that only sets their task offset interval is
  *   left out. The clock stands still during warm-ups, so no wait expires. `placement/` models both.
- * - The warning about a doubtful update affects no decision.
+ * - The topics of a refused topology affect only `accept-loss`, which is not modelled.
  * - A connection id is the client's current one, that of its late request, or another.
  * - Absolute epochs are included if the group can be deleted, because its epochs then restart while
  *   clients remember the old ones.
@@ -226,6 +227,9 @@ function putTopologies(out: number[], setup: Setup, group: Group, coordinator: C
   out.push(stored.length, ...stored.map((one) => versionOf(setup, one)));
   if (setup.rollout === undefined) return;
   out.push(
+    ...[group.previousTopology, lastReadyTopology(group)].map((one) =>
+      one === undefined ? 0 : 1 + versionOf(setup, one),
+    ),
     1 + (patterns.resolved?.topologyEpoch ?? -1),
     1 + (updates.search?.topologyEpoch ?? -1),
     flags(

@@ -1,9 +1,11 @@
 /** The invariants of topology updates and returns. `harms.ts` defines A to D. */
 
+import type { Group } from '../../machines/model/group.ts';
 import { subtractTasks } from '../../machines/model/task-list.ts';
 import { NO_TASKS_BY_ROLE, ROLES, type TaskList } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { writeTasks } from '../support/machines/task-notation.ts';
+import { replacesChangelog } from '../support/rollouts/accidents.ts';
 import { findHarms, findMixedHarm, inputsOf, taskCountOf } from '../support/rollouts/harms.ts';
 import type { Step } from './promises.ts';
 import { MEMBERS, partitionCounts, type Setup, topologyOf, versionOf } from './setup.ts';
@@ -108,7 +110,7 @@ function withSortedLists(value: unknown): string {
   );
 }
 
-/** An update that is adopted while other members run keeps A to D. */
+/** An update that is adopted while other members run keeps A to D, and replaces no store. */
 export function checkUpdate(setup: Setup, { before, transition }: Step): string | undefined {
   const { rollout } = setup;
   const [old, next] = [before.coordinator.entry, transition.state.coordinator.entry];
@@ -122,11 +124,20 @@ export function checkUpdate(setup: Setup, { before, transition }: Step): string 
   // A return gives the group the topology of a member that it already had.
   const epochs = [...(old.group?.members.values() ?? [])].map((member) => member.topologyEpoch);
   if (to.epoch < from.epoch && epochs.includes(to.epoch)) return undefined;
-  const isWarned = next.transient.updates.doubt !== old.transient.updates.doubt;
-  const harm = findHarms(running, current, adopted, rollout.topics).find(
-    ({ needsOnlyWarning }) => !(needsOnlyWarning && isWarned),
-  );
-  return harm && `Invariant ${harm.invariant}: ${harm.text}`;
+  const [harm] = findHarms(running, current, adopted, rollout.topics);
+  if (harm !== undefined) return `Invariant ${harm.invariant}: ${harm.text}`;
+  const hasRun = old.group?.validatedTopologyEpoch === from.epoch;
+  // Without a member of `from`, the same heartbeat may first have returned to an earlier topology.
+  const stillRuns =
+    to.epoch > from.epoch && next.group?.membersByTopologyEpoch.has(String(from.epoch));
+  return hasRun && stillRuns && replacesChangelog(from, to) && !isRollback(old.group, to)
+    ? `the update to epoch ${to.epoch} replaces a store`
+    : undefined;
+}
+
+function isRollback(group: Group | undefined, next: Topology): boolean {
+  const earlier = [group?.previousTopology ?? [], group?.otherTopologies ?? []].flat();
+  return earlier.some((topology) => contentOf(topology) === contentOf(next));
 }
 
 function runningVersions(clients: readonly Client[]): readonly number[] {

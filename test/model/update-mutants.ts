@@ -49,24 +49,22 @@ export const RULE_MUTANTS: readonly UpdateMutant[] = [
     edit: ['guard-update', 'findGain(current, next)', 'undefined'],
     expectedFailure: /Invariant [ABC]/,
   },
-  {
-    rule: 'the warning about a replaced changelog',
-    edit: ['doubtful-changes', 'lost.length > 0 && gained.length > 0', 'false'],
-    expectedFailure: /Invariant C/,
-  },
-  {
-    rule: 'the warning about a generated name that is kept',
-    edit: ['doubtful-changes', 'changedByStem.get(withoutIndex(kept))', 'undefined'],
-    expectedFailure: /Invariant C/,
-  },
 ];
+
+/** The generated deployments and the walks must both detect this. */
+export const REPLACEMENT_MUTANT: UpdateMutant = {
+  rule: 'the refusal of a replaced store',
+  edit: ['state-risks', 'replacedChangelogs(former, next)))', '[]))'],
+  expectedFailure: /a (replaced|shifted) store is adopted|replaces a store/,
+};
 
 /** The generated deployments must detect these. */
 export const STATE_MUTANTS: readonly UpdateMutant[] = [
+  REPLACEMENT_MUTANT,
   {
-    rule: 'the refusal of a shifted store in an empty group',
-    edit: ['state-risks', 'shiftedChangelogs(old, next).dropped', '[]'],
-    expectedFailure: /a shifted store is adopted/,
+    rule: 'the topics of the last refusal',
+    edit: ['guard-state', 'faults.flatMap(({ topics }) => topics)', '[]'],
+    expectedFailure: /an accepted rename is refused/,
   },
   {
     rule: 'the refusal of a dropped repartition topic in an empty group',

@@ -8,7 +8,7 @@ import type {
 } from '../../../machines/state/commands.ts';
 import { lastReadyTopology } from '../../../machines/topology/known-topics.ts';
 import { effectiveTopology, hasPatterns } from '../../../machines/topology/resolve-topology.ts';
-import { topologyAt, withdrawnTopologies } from '../../../machines/topology/stored-topologies.ts';
+import { topologyAt } from '../../../machines/topology/stored-topologies.ts';
 import { mentionedTopics } from '../../../machines/topology/topology.ts';
 import { dueEpoch } from '../../../machines/topology/topology-return.ts';
 import type { IncomingRequest } from '../dispatch.ts';
@@ -82,9 +82,10 @@ export async function hideTopics(
   if (!isMismatch && !result.statuses.some(isRevealing)) return filtered;
   // While a return is due, a join is compared with the earlier topology.
   const earlier = isMismatch ? topologyAt(view.group, dueEpoch(view.group) ?? -1) : undefined;
-  // A refusal to lose state names the topics of the last ready topology, and of withdrawn ones.
+  // A refusal to lose state names the topics of the last ready topology and of withdrawn ones, or
+  // of an earlier one to which the join would have made the group return.
   const compared = result.namesStoredTopics
-    ? [lastReadyTopology(view.group) ?? [], withdrawnTopologies(view.group)].flat()
+    ? [lastReadyTopology(view.group) ?? [], view.group.otherTopologies].flat()
     : [];
   const topologies = [
     effectiveTopology(view.group, view.transient) ?? stored,

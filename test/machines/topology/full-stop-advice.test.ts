@@ -53,9 +53,19 @@ describe('Advice that leads to a full stop or a deletion', () => {
   it('announces no refusal for a named store that changes its subtopology', () => {
     const group = running(app(0, reads('a', NAMED)));
     const next = app(0, reads('b'), reads('a', NAMED));
-    expect(group.start('B', next)).to.match(/Stop all instances.*keeps its name\.$/);
+    expect(group.start('B', next)).to.match(/Stop all instances.*session expires \(45000 ms\)\.$/);
     group.stop();
     expect(group.start('B', next)).to.equal(null);
+  });
+
+  it('announces the refusal of a replaced store without its name', () => {
+    const group = running(app(0, reads('a', NAMED)));
+    const next = app(1, reads('b'), reads('a', 'g-sums-changelog'));
+    expect(group.start('B', next))
+      .to.include(`${ANNOUNCEMENT}: it drops the store of an existing changelog`)
+      .and.not.include(NAMED);
+    group.stop();
+    expect(group.start('B', next)).to.include(`it drops the store of ${NAMED}`);
   });
 
   it('has the command that meets a new demand on a changelog', () => {
@@ -67,14 +77,14 @@ describe('Advice that leads to a full stop or a deletion', () => {
     );
   });
 
-  it('includes the deletion of a dropped repartition topic, after which the version starts', () => {
+  it('includes the emptying of a dropped repartition topic, after which the version starts', () => {
     const group = running(repartitioned(0));
     const next = app(1, reads('a'));
     expect(group.start('B', next))
-      .to.include('stop all instances, and then delete the dropped topic')
+      .to.include('the application is idle, and stop all instances')
       .and.not.include(REPARTITION);
     group.stop();
-    group.delete(REPARTITION);
+    group.emptyTopics.add(REPARTITION);
     expect(group.start('B', next)).to.equal(null);
   });
 
@@ -101,11 +111,12 @@ describe('Advice that leads to a full stop or a deletion', () => {
     group.run(app(1, reads('a', S1)), 'C');
     group.leave('C');
     group.settle('A');
+    group.acceptLoss([S1]);
     group.run(app(1, reads('a', S5)), 'D');
     group.stop();
     const former = app(2, reads('a', S1));
-    expect(group.start('E', former)).to.include(`accept-loss g --topic ${S5}`);
-    group.acceptLoss([S5]);
+    expect(group.start('E', former)).to.include(`it drops the store of ${S5}`);
+    group.acceptLoss();
     expect(group.start('E', former)).to.equal(null);
   });
 
@@ -118,7 +129,7 @@ describe('Advice that leads to a full stop or a deletion', () => {
     const { group: stored = expect.fail('No group'), transient } = group.coordinator.entry;
     expect(planReturn({ group: stored, transient }, group.coordinator.context()))
       .to.have.property('remedy')
-      .that.includes(`accept-loss g --topic ${NAMED}`)
+      .that.includes('"headgate groups accept-loss g"')
       .and.not.includes('topology.epoch');
   });
 

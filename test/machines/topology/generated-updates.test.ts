@@ -3,8 +3,8 @@ import { extended } from '../../support/extended.ts';
 import { checkUpdates, QUICK_SERIES, type Verdict } from '../../support/rollouts/play-updates.ts';
 import { isReplay, SEED, seeds } from '../../support/seeds.ts';
 
-function kindOf({ outcome, isWarned, harms }: Verdict): string {
-  if (outcome !== 'refused') return isWarned ? `${outcome} with a warning` : outcome;
+function kindOf({ outcome, harms }: Verdict): string {
+  if (outcome !== 'refused') return outcome;
   return `refused, breaks ${harms[0]?.invariant ?? 'nothing'}`;
 }
 
@@ -13,14 +13,13 @@ function check(chosen: readonly number[], updates: number): void {
   if (isReplay) return;
   expect([...new Set(kinds)]).to.include.members([
     'adopted',
-    'adopted with a warning',
     'refused, breaks A',
     'refused, breaks C',
     'refused, breaks D',
   ]);
 }
 
-describe('generated topology updates lose no record, and no state without a warning', () => {
+describe('generated topology updates lose no record, and shift no store', () => {
   it('in series with departures, returns and failovers', () => {
     check(isReplay ? [SEED] : QUICK_SERIES.seeds, QUICK_SERIES.updates);
   });

@@ -8,6 +8,9 @@ import { subtopology, topicInfo, topology } from '../../support/machines/topolog
 
 const unnamed = (index: number) => `g-KSTREAM-AGGREGATE-STATE-STORE-000000000${index}-changelog`;
 const [S1, S2, S5] = [unnamed(1), unnamed(2), unnamed(5)];
+const joinStore = (kind: string, index: number) =>
+  `g-KSTREAM-${kind}-000000000${index}-store-changelog`;
+const [X, Y] = ['g-x-changelog', 'g-y-changelog'];
 const [R1, R5] = ['g-KEYS-0000000001-repartition', 'g-KEYS-0000000005-repartition'];
 
 function reads(input: string, ...changelogs: string[]): Partial<Subtopology> {
@@ -24,21 +27,48 @@ const app = (...parts: Partial<Subtopology>[]) =>
   topology(...parts.map((part, index) => subtopology(String(index), part)));
 
 function stoppedAfter(old: Topology): GuardedGroup {
-  const group = new GuardedGroup();
-  group.run(old, 'A');
+  const group = runningWith(old);
   group.stop();
   return group;
 }
 
-/** Returns the topics of the command that a refusal prints, or null if the join is accepted. */
-function topicsIn(error: string | null): string[] | null {
+/** Joins, and returns the topics that the printed command would accept, or null if the join is accepted. */
+function topicsRefused(group: GuardedGroup, name: string, next: Topology): string[] | null {
+  const error = group.start(name, next);
   if (error === null) return null;
-  const [, command = ''] = /^STREAMS_INVALID_TOPOLOGY: .*accept-loss g (.*)"\.$/.exec(error) ?? [];
-  return command.split(/ ?--topic /).slice(1);
+  expect(error).to.match(/^STREAMS_INVALID_TOPOLOGY: .* run "headgate groups accept-loss g"\.$/);
+  const { outcome } = group.acceptLoss([], false);
+  return outcome.kind === 'accepted' ? outcome.losses.map(({ topic }) => topic) : [];
 }
+
+function runningWith(old: Topology): GuardedGroup {
+  const group = new GuardedGroup();
+  group.run(old, 'A');
+  return group;
+}
+
+/** The changes that drop a changelog and gain an internal one, and with which two versions could run together. */
+const REPLACEMENTS: Record<string, [old: Topology, next: Topology, atRisk: string[]]> = {
+  'gives a store its first name': [app(reads('a', S1)), app(reads('a', X)), [S1]],
+  'renames a named store': [app(reads('a', X)), app(reads('a', Y)), [X]],
+  'makes a join a left join': [
+    app(reads('a', joinStore('JOINTHIS', 4), joinStore('JOINOTHER', 5))),
+    app(
+      reads('a', joinStore('JOINTHIS', 4), joinStore('OUTEROTHER', 5), joinStore('OUTERSHARED', 4)),
+    ),
+    [joinStore('JOINOTHER', 5)],
+  ],
+  'removes a store and adds an unrelated one': [
+    app(reads('a', X), reads('b')),
+    app(reads('a'), reads('b', Y)),
+    [X],
+  ],
+  "switches a table's optimization off": [app(reads('a', 'a')), app(reads('a', X)), ['a']],
+};
 
 describe('A new topology in an empty group', () => {
   const refused: Record<string, [old: Topology, next: Topology, atRisk: string[]]> = {
+    ...REPLACEMENTS,
     'shifts a generated name': [app(reads('a', S1)), app(reads('a', S2)), [S1]],
     'swaps two unnamed stores': [
       app(reads('a', S1), reads('b', S5)),
@@ -48,20 +78,25 @@ describe('A new topology in an empty group', () => {
     'swaps two unnamed stores together with their repartition topics': [
       app(writes('a', R1), reads(R1, S1), writes('b', R5), reads(R5, S5)),
       app(writes('b', R1), reads(R1, S1), writes('a', R5), reads(R5, S5)),
-      [S1, S5],
+      [S1, S5, R1, R5],
     ],
     'gives an unnamed store another input': [app(reads('a', S1)), app(reads('b', S1)), [S1]],
     'adds an unnamed store beside another': [app(reads('a', S1)), app(reads('a', S1, S5)), [S1]],
     'removes an unnamed store beside another': [app(reads('a', S1, S5)), app(reads('a', S1)), [S1]],
+    "gives a repartition topic's generated name to an inserted operator": [
+      app(writes('a', R1), reads(R1)),
+      app(writes('b', R1), reads(R1), writes('a', R5), reads(R5)),
+      [R1],
+    ],
     'drops a repartition topic': [app(writes('a', R1), reads(R1)), app(reads('a')), [R1]],
   };
   for (const [change, [old, next, atRisk]] of Object.entries(refused)) {
     it(`is refused if it ${change}, until the loss is accepted, and can be rolled back`, () => {
       const group = stoppedAfter(old);
       for (const epoch of [0, 1])
-        expect(topicsIn(group.start('B', { ...next, epoch }))).to.deep.equal(atRisk);
+        expect(topicsRefused(group, 'B', { ...next, epoch })).to.deep.equal(atRisk);
       expect(group.coordinator.entry.group?.topology).to.deep.equal(old);
-      group.acceptLoss(atRisk);
+      group.acceptLoss();
       group.run(next, 'B');
       group.stop();
       group.coordinator.failOver();
@@ -70,9 +105,24 @@ describe('A new topology in an empty group', () => {
 
     it(`may start after a reset that deleted the old topics if it ${change}`, () => {
       const group = stoppedAfter(old);
-      group.resetThroughHeadgate();
-      for (const name of atRisk) group.delete(name);
+      for (const name of [...group.offsets.keys()]) group.reset(name, 0n);
+      for (const name of atRisk) if (name !== 'a') group.delete(name);
       expect(group.start('B', next)).to.equal(null);
+    });
+
+    it(`is refused only for topics with records at stake if it ${change}`, () => {
+      const group = stoppedAfter(old);
+      for (const [index, name] of atRisk.entries()) {
+        expect(topicsRefused(group, 'B', next)).to.deep.equal(atRisk.slice(index));
+        group.emptyTopics.add(name);
+      }
+      expect(group.start('B', next)).to.equal(null);
+    });
+
+    it(`is still refused after a skip if it ${change}`, () => {
+      const group = stoppedAfter(old);
+      group.skip('a');
+      expect(topicsRefused(group, 'B', next)).to.deep.equal(atRisk);
     });
   }
 
@@ -82,7 +132,11 @@ describe('A new topology in an empty group', () => {
     sourceTopicRegex: [regex],
   });
   const accepted: Record<string, [old: Topology, next: Topology]> = {
-    'renames a named store': [app(reads('a', 'g-x-changelog')), app(reads('a', 'g-y-changelog'))],
+    "switches a table's optimization on": [app(reads('a', X)), app(reads('a', 'a'))],
+    'drops an optimized table with its input, and adds a store': [
+      app(reads('a', 'a')),
+      app(reads('b', X)),
+    ],
     'gives a named store another input': [
       app(reads('a', 'g-x-changelog')),
       app(reads('b', 'g-x-changelog')),
@@ -111,19 +165,31 @@ describe('A new topology in an empty group', () => {
     });
   }
 
-  it('is refused after a reset that kept the old changelog, unless its own exist too', () => {
+  it('is refused after a reset that kept the old changelog, even if its own exists', () => {
     const group = stoppedAfter(app(reads('a', S1)));
-    group.offsets.set('a', 2n);
-    expect(topicsIn(group.start('B', app(reads('a', S2))))).to.deep.equal([S1]);
+    group.reset('a', 0n);
     group.create(S2);
-    expect(group.start('B', app(reads('a', S2)))).to.equal(null);
+    expect(topicsRefused(group, 'B', app(reads('a', S2)))).to.deep.equal([S1]);
+  });
+
+  it('is accepted after a run elsewhere or an unknown stop only if all its changelogs exist', () => {
+    const [old, next] = [app(reads('a', X)), app(reads('a', Y, S1))];
+    const [elsewhere, unknown] = [stoppedAfter(old), runningWith(old)];
+    elsewhere.commit('a');
+    unknown.leave('A');
+    for (const group of [elsewhere, unknown]) {
+      group.create(Y);
+      expect(topicsRefused(group, 'B', next)).to.deep.equal([X]);
+      group.create(S1);
+      expect(group.start('B', next)).to.equal(null);
+    }
   });
 
   it('is compared with the last topology that became ready', () => {
     const group = stoppedAfter(app(reads('a', S1)));
     expect(group.start('B', app(reads('misspelt')))).to.equal(null);
     group.stop();
-    expect(topicsIn(group.start('C', app(reads('a', S2))))).to.deep.equal([S1]);
+    expect(topicsRefused(group, 'C', app(reads('a', S2)))).to.deep.equal([S1]);
   });
 
   it('can be rolled back if it has replaced a canary before any old member was heard', () => {
@@ -146,7 +212,7 @@ describe('A new topology in an empty group', () => {
     const group = new GuardedGroup();
     group.run(app({ ...reads('a', S1), sourceTopics }), 'A');
     const next = { ...app({ ...reads('a', S1, S5), sourceTopics }), epoch: 1 };
-    expect(topicsIn(group.start('B', next))).to.deep.equal([S1]);
+    expect(topicsRefused(group, 'B', next)).to.deep.equal([S1]);
     group.acceptLoss([S1]);
     group.heartbeat('A');
     expect(group.start('B', next)).to.equal(null);
@@ -175,16 +241,134 @@ describe('A new topology in an empty group', () => {
     group.acceptLoss([S1]);
     group.run(app(reads('b', S1)), 'B');
     group.stop();
-    expect(topicsIn(group.start('C', app(reads('c', S1))))).to.deep.equal([S1]);
+    expect(topicsRefused(group, 'C', app(reads('c', S1)))).to.deep.equal([S1]);
   });
 
   it('is refused in a running group too if it adds an unnamed store beside another', () => {
     const group = new GuardedGroup();
     group.run(app(reads('a', S1)), 'A');
     const next = { ...app(reads('a', S1, S5)), epoch: 1 };
-    expect(topicsIn(group.start('B', next))).to.deep.equal([S1]);
+    expect(topicsRefused(group, 'B', next)).to.deep.equal([S1]);
     group.acceptLoss([S1]);
     expect(group.start('B', next)).to.equal(null);
+  });
+});
+
+describe('A topology update', () => {
+  for (const [change, [old, next, atRisk]] of Object.entries(REPLACEMENTS)) {
+    it(`is refused if it ${change}, until the loss is accepted`, () => {
+      const group = runningWith(old);
+      const update = { ...next, epoch: 1 };
+      const { length } = group.coordinator.log;
+      // A running member can write to a topic that was empty a moment ago.
+      for (const name of atRisk) group.emptyTopics.add(name);
+      expect(topicsRefused(group, 'B', update)).to.deep.equal(atRisk);
+      expect(group.coordinator.log).to.have.length(length);
+      group.settle('A');
+      group.acceptLoss();
+      group.settle('A');
+      group.run(update, 'B');
+      group.leave('A');
+      group.settle('B');
+      expect(group.start('C', { ...old, epoch: 2 }), 'the rollback').to.equal(null);
+    });
+  }
+
+  for (const [change, ...versions] of [
+    ["switch a table's optimization on", app(reads('a', 'a'))],
+    ['add a store, and then remove the old one', app(reads('a', X, Y)), app(reads('a', Y))],
+    ['remove a store, and then add another', app(reads('a')), app(reads('a', Y))],
+  ] as const) {
+    it(`may ${change}`, () => {
+      const group = runningWith(app(reads('a', X)));
+      for (const [index, version] of versions.entries())
+        group.run({ ...version, epoch: index + 1 }, `B${index}`);
+      expect(group.coordinator.entry.group?.topology?.epoch).to.equal(versions.length);
+    });
+  }
+
+  it('may not shift a generated name beside running members, even if the loss is accepted', () => {
+    const group = runningWith(app(reads('a', S1)));
+    group.acceptLoss([S1]);
+    expect(group.start('B', { ...app(reads('a', S2)), epoch: 1 })).to.include('has shifted');
+  });
+
+  describe("that renames a withdrawn version's store", () => {
+    const fix = (epoch: number) => ({ ...app(reads('a', S1, Y)), epoch });
+    function afterCanary(hasReturned: boolean): GuardedGroup {
+      const group = runningWith(app(reads('a', S1)));
+      group.run({ ...app(reads('a', S1, X)), epoch: 1 }, 'C');
+      group.leave('C');
+      if (hasReturned) group.settle('A');
+      return group;
+    }
+
+    for (const hasReturned of [true, false]) {
+      for (const topics of [[], [X]]) {
+        it(`is refused ${hasReturned ? 'after' : 'before'} the return, and starts after accept-loss ${topics.length > 0 ? 'with' : 'without'} topics`, () => {
+          const group = afterCanary(hasReturned);
+          for (const epoch of [1, 2])
+            expect(topicsRefused(group, 'F', fix(epoch))).to.deep.equal([X]);
+          group.settle('A');
+          expect(group.acceptLoss(topics).because).to.deep.equal([
+            `An operator accepted a future loss of ${X}`,
+          ]);
+          group.settle('A');
+          group.coordinator.failOver();
+          group.settle('A');
+          group.run(fix(2), 'F');
+          const known = group.coordinator.entry.group?.knownTopics.topics;
+          expect(known?.map(({ name }) => name)).to.have.members(['a', S1, Y]);
+        });
+      }
+    }
+
+    it('is refused in a stopped group too, unless that store is empty', () => {
+      const group = afterCanary(true);
+      group.stop();
+      expect(topicsRefused(group, 'F', fix(0))).to.deep.equal([X]);
+      group.emptyTopics.add(X);
+      expect(group.start('F', fix(0))).to.equal(null);
+    });
+
+    it('is accepted if it adds no store', () => {
+      const update = { ...app(reads('a', S1), reads('b')), epoch: 1 };
+      expect(afterCanary(true).start('F', update)).to.equal(null);
+    });
+  });
+});
+
+describe('accept-loss without topics', () => {
+  const NOTHING = { outcome: { kind: 'accepted', losses: [] }, records: [], because: [] };
+  const [old, next] = [app(reads('a', X)), app(reads('a', Y))];
+
+  it('changes nothing in a group that is not refused', () => {
+    for (const group of [runningWith(old), stoppedAfter(old)])
+      expect(group.acceptLoss()).to.deep.equal(NOTHING);
+  });
+
+  it('changes nothing once the refusal has been lifted', () => {
+    const group = stoppedAfter(old);
+    group.start('B', next);
+    group.acceptLoss();
+    expect(group.acceptLoss()).to.deep.equal(NOTHING);
+  });
+
+  for (const epoch of [0, 1]) {
+    it(`changes nothing once a corrected version has started with epoch ${epoch}`, () => {
+      const group = stoppedAfter(old);
+      group.start('B', next);
+      group.run({ ...app(reads('a', X, Y)), epoch }, 'B');
+      expect(group.acceptLoss()).to.deep.equal(NOTHING);
+    });
+  }
+
+  it('says that a rollback continues the replaced store', () => {
+    const group = stoppedAfter(old);
+    group.start('B', next);
+    expect(group.acceptLoss().outcome)
+      .to.have.nested.property('losses[0].consequence')
+      .that.includes('a rollback continues the old store without the records in between');
   });
 });
 
@@ -237,11 +421,19 @@ describe('A new topology that asks more of a changelog', () => {
     expect(group.start('C', asking(VERSIONED))).to.equal(null);
   });
 
-  it('is only reported if the configs cannot be read', () => {
-    const group = groupWith(COMPACT, undefined);
-    expect(group.start('B', asking(VERSIONED))).to.equal(null);
-    expect(group.coordinator.entry.transient.updates.doubt?.text).to.contain(
-      '--add-config min.compaction.lag.ms=2678400000',
-    );
+  it('is accepted if the configs cannot be read', () => {
+    expect(groupWith(COMPACT, undefined).start('B', asking(VERSIONED))).to.equal(null);
+  });
+
+  it('is refused for that and for a replaced store at once, and one command accepts both', () => {
+    const beside = ({ subtopologies }: Topology, store: string) =>
+      app(...subtopologies, reads('b', store));
+    const group = stoppedAfter(beside(asking(COMPACT), X));
+    group.configs.set(TOPIC, new Map(Object.entries({ ...COMPACT, 'min.compaction.lag.ms': '0' })));
+    const next = beside(asking(VERSIONED), Y);
+    expect(group.start('B', next)).to.include('Keep the names').and.include('Repair that with');
+    expect(topicsRefused(group, 'B', next)).to.deep.equal([X, TOPIC]);
+    group.acceptLoss();
+    expect(group.start('B', next)).to.equal(null);
   });
 });

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { REJOINS_ENDED } from '../../../machines/model/known-topics.ts';
 import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import { statusesOf } from '../../support/machines/group-fixture.ts';
 import { GuardedGroup } from '../../support/machines/guarded-group.ts';
@@ -9,7 +10,7 @@ const REPARTITION = 'g-keys-repartition';
 const reader = subtopology('0', { sourceTopics: ['a', 'b'], repartitionSinkTopics: [REPARTITION] });
 const counter = subtopology('1', { repartitionSourceTopics: [topicInfo(REPARTITION)] });
 const APP = topology(reader, { ...counter, stateChangelogTopics: [topicInfo(CHANGELOG)] });
-const LOST_CHANGELOG = `A changelog was deleted with the state in it (${CHANGELOG}). Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss g --topic ${CHANGELOG}".`;
+const LOST_CHANGELOG = `A changelog was deleted with the state in it (${CHANGELOG}). Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss g".`;
 const REFUSED = `STREAMS_INVALID_TOPOLOGY: ${LOST_CHANGELOG}`;
 const STOPPED = ['INCORRECTLY_PARTITIONED_TOPICS'];
 
@@ -24,6 +25,11 @@ function stopped(readTopics: string[] = []): GuardedGroup {
   const group = running('A');
   group.stop(readTopics);
   return group;
+}
+
+/** Sets every offset to the value that it has. */
+function resetAll(group: GuardedGroup): void {
+  for (const name of ['a', 'b']) group.reset(name);
 }
 
 describe('A lost topic', () => {
@@ -97,7 +103,7 @@ describe('A lost topic', () => {
       }
       heard.heartbeat('A');
       expired.advance(46_000, 'silent');
-      expect([heard.start('B', APP), expired.start('B', APP)]).to.deep.equal([REFUSED, null]);
+      expect([heard.start('B', APP), expired.start('B', APP)]).to.deep.equal([REFUSED, REFUSED]);
     });
 
     it('stays lost if the stopped members expire under another coordinator', () => {
@@ -107,7 +113,7 @@ describe('A lost topic', () => {
       group.coordinator.failOver();
       group.advance(46_000, 'silent');
       expect(group.start('B', APP)).to.equal(REFUSED);
-      group.offsets.set('a', 2n);
+      group.reset('a', 2n);
       expect(group.start('B', APP)).to.equal(null);
     });
   });
@@ -118,7 +124,7 @@ describe('A lost topic', () => {
       group.create('a');
       expect(group.start('B', APP)).to.equal(null);
       expect(group.heartbeat('A')?.statuses[0]?.detail).to.equal(
-        'An input was deleted and created again while the application read it, so its first records may have been skipped (a). To read the new topic from its start, stop all instances and run "headgate groups reset-offsets g --topic a --to-earliest --execute". To continue without what is lost, run "headgate groups accept-loss g --topic a".',
+        'An input was deleted and created again while the application read it, so its first records may have been skipped (a). To read the new topic from its start, stop all instances and run "headgate groups reset-offsets g --topic a --to-earliest --execute". To continue without what is lost, run "headgate groups accept-loss g".',
       );
     });
 
@@ -136,10 +142,35 @@ describe('A lost topic', () => {
       group.heartbeat('A');
       group.stop();
       for (const name of ['a', 'b']) group.create(name);
-      expect(group.start('B', APP)).to.contain('accept-loss g --topic a --topic b');
-      group.resetThroughHeadgate();
+      expect(group.start('B', APP)).to.contain('reset-offsets g --topic a --topic b --to');
+      resetAll(group);
       group.run(APP, 'B');
       expect(group.coordinator.entry.group?.state).to.equal('Stable');
+    });
+
+    it('is excused once a tool has set all its offsets, although the other input continues', () => {
+      const group = running('A');
+      group.create('a');
+      group.heartbeat('A');
+      group.stop();
+      const isRefused = () => group.start('B', APP)?.includes('reset-offsets g --topic a --to');
+      group.reset('b', 0n);
+      expect(isRefused()).to.equal(true);
+      group.commit('b');
+      group.skip('a');
+      expect(isRefused()).to.equal(true);
+      group.reset('a', 0n);
+      group.run(APP, 'B');
+      expect(group.coordinator.entry.group?.state).to.equal('Stable');
+    });
+
+    it('stops nothing if it has never had a record, and is guarded under its new id', () => {
+      const group = running('A');
+      group.unwrittenIds.add(group.ids.get('a'));
+      group.create('a');
+      expect(statusesOf(group.heartbeat('A'))).to.deep.equal([]);
+      group.create('a');
+      expect(statusesOf(group.heartbeat('A'))).to.deep.equal(STOPPED);
     });
 
     const harmless: Record<string, (group: GuardedGroup) => void> = {
@@ -179,8 +210,23 @@ describe('A lost topic', () => {
         group.acceptLoss([CHANGELOG]);
         group.coordinator.advance(7 * 86_400_000);
       },
+      'a record was skipped': (group) => group.skip('a'),
+      'the application has run elsewhere': (group) => group.commit('a', 'b'),
+      'a reset of one input has changed no offset': (group) => group.reset('a'),
+      'the offsets of one input were deleted': (group) => group.offsets.delete('b'),
+      'only the repartition topic was reset': (group) => group.reset(REPARTITION, 0n),
+      'a tool has set the offsets of an input that is new': (group) => {
+        group.create('a');
+        group.reset('a', 0n);
+      },
+      'a tool has set the offsets of an input that had none': (group) => {
+        group.run(APP, 'A');
+        group.offsets.delete('b');
+        group.stop();
+        group.reset('b', 0n);
+      },
       'the group has run since its reset': (group) => {
-        group.resetThroughHeadgate();
+        resetAll(group);
         group.run(APP, 'A');
         group.stop();
       },
@@ -196,9 +242,9 @@ describe('A lost topic', () => {
     }
 
     const intentions: Record<string, (group: GuardedGroup) => void> = {
-      'a reset through Headgate that changes no offset': (group) => group.resetThroughHeadgate(),
-      'a rewind on the brokers': (group) => group.offsets.set('a', 2n),
-      'the deletion of offsets on the brokers': (group) => group.offsets.delete('b'),
+      'a reset of all inputs that changes no offset': resetAll,
+      'a rewind of one input': (group) => group.reset('a', 2n),
+      'the deletion of all offsets': (group) => group.offsets.clear(),
       'the creation of every input again': (group) => ['a', 'b'].map((name) => group.create(name)),
       'the acceptance of the loss': (group) => group.acceptLoss([CHANGELOG]),
     };
@@ -216,6 +262,20 @@ describe('A lost topic', () => {
         });
       }
     }
+
+    it('counts the matches of a pattern as inputs, but no repartition topic', () => {
+      const byPattern = { ...reader, sourceTopics: [], sourceTopicRegex: ['a.*'] };
+      const app = topology(byPattern, ...APP.subtopologies.slice(1));
+      const group = new GuardedGroup();
+      group.create('a1');
+      group.run(app, 'A');
+      group.commit('a1', REPARTITION);
+      group.stop();
+      group.delete(CHANGELOG);
+      expect(group.start('B', app)).to.equal(REFUSED);
+      group.reset('a1');
+      expect(group.start('B', app)).to.equal(null);
+    });
 
     it('lets a join wait for the present offsets', () => {
       const group = stopped();
@@ -248,9 +308,169 @@ describe('A lost topic', () => {
     });
   });
 
+  describe('without a reset', () => {
+    const circumstances: Record<string, () => GuardedGroup> = {
+      'an unknown stop': () => {
+        const group = running('A');
+        group.leave('A');
+        return group;
+      },
+      'a skip': () => {
+        const group = stopped();
+        group.skip('a');
+        return group;
+      },
+      'a run elsewhere': () => {
+        const group = stopped();
+        group.commit('a');
+        return group;
+      },
+    };
+    for (const [circumstance, prepare] of Object.entries(circumstances)) {
+      it(`is excused by ${circumstance}, unless it is a missing changelog or marked as lost`, () => {
+        const [replaced, repartition, missing] = [prepare(), prepare(), prepare()];
+        replaced.create(CHANGELOG);
+        repartition.delete(REPARTITION);
+        missing.delete(CHANGELOG);
+        const errors = [replaced, repartition, missing].map((group) => group.start('B', APP));
+        expect(errors).to.deep.equal([null, null, REFUSED]);
+        missing.create(CHANGELOG);
+        missing.commit('b');
+        expect(missing.start('B', APP)).to.equal(REFUSED);
+      });
+    }
+
+    it('is not excused under a new id if no offset has changed', () => {
+      const group = stopped();
+      group.create(CHANGELOG);
+      expect(group.start('B', APP)).to.equal(REFUSED);
+    });
+  });
+
+  it("is excused after an unknown stop by one input that has only a tool's commits", () => {
+    const errors = (['reset', 'skip'] as const).map((tool) => {
+      const group = running('A');
+      group.leave('A');
+      group.delete(CHANGELOG);
+      group[tool]('a');
+      return group.start('B', APP);
+    });
+    expect(errors).to.deep.equal([null, REFUSED]);
+  });
+
+  it('is accepted by one short command, together with many others', () => {
+    const names = Array.from({ length: 12 }, (_, index) => `g-store${index}-changelog`);
+    const stateChangelogTopics = names.map((name) => topicInfo(name));
+    const app = topology(subtopology('0', { sourceTopics: ['a'], stateChangelogTopics }));
+    const group = new GuardedGroup();
+    group.run(app, 'A');
+    group.stop();
+    for (const name of names) group.delete(name);
+    expect(group.start('B', app)).to.match(/run "headgate groups accept-loss g"\.$/);
+    group.coordinator.failOver();
+    expect(group.acceptLoss().outcome).to.have.property('losses').with.length(names.length);
+    group.run(app, 'B');
+    expect(group.coordinator.entry.group?.state).to.equal('Stable');
+  });
+
+  it('is described in a string that Kafka can read, however many inputs are lost', () => {
+    const sourceTopics = Array.from({ length: 150 }, (_, index) => `${index}`.padEnd(249, 'x'));
+    const app = topology(subtopology('0', { sourceTopics }));
+    const group = new GuardedGroup();
+    group.run(app, 'A');
+    for (const name of sourceTopics) group.create(name);
+    const detail = group.heartbeat('A')?.statuses[0]?.detail;
+    expect(detail).to.match(/run "headgate groups accept-loss g"\.$/);
+    expect(detail).to.have.length.below(2 ** 15);
+  });
+
   it('cannot be accepted for an unknown group or topic', () => {
     const { outcome, records } = stopped().acceptLoss([CHANGELOG, 'other']);
     expect([outcome.kind, records]).to.deep.equal(['unknownTopic', []]);
     expect(new GuardedGroup().acceptLoss([CHANGELOG]).outcome.kind).to.equal('unknownGroup');
+  });
+});
+
+describe('A group that is not stored', () => {
+  const TWO_STORES = topology(reader, {
+    ...counter,
+    stateChangelogTopics: [topicInfo(CHANGELOG), topicInfo('g-sums-changelog')],
+  });
+  function migrating(): GuardedGroup {
+    const group = new GuardedGroup();
+    for (const name of ['a', 'b']) group.create(name);
+    group.commit('a', 'b');
+    return group;
+  }
+
+  it('is refused if it has only its own commits and no changelog, and nothing is stored', () => {
+    const group = migrating();
+    expect(group.start('A', TWO_STORES)).to.match(
+      /^STREAMS_INVALID_TOPOLOGY: .*none of its changelogs exists.* run "headgate groups reset-offsets g --all-topics --to-current --execute"\.$/,
+    );
+    const { log, createdTopics, existingEntry } = group.coordinator;
+    expect([log, createdTopics, existingEntry]).to.deep.equal([[], [], undefined]);
+    resetAll(group);
+    group.run(TWO_STORES, 'A');
+    expect(group.coordinator.entry.group?.state).to.equal('Stable');
+  });
+
+  const healthy: Record<string, (group: GuardedGroup) => void> = {
+    'has no commits': (group) => group.offsets.clear(),
+    "has a tool's commit": (group) => group.skip('b'),
+    'has one of its changelogs': (group) => group.create(CHANGELOG),
+  };
+  for (const [circumstance, happen] of Object.entries(healthy)) {
+    it(`starts if it ${circumstance}`, () => {
+      const group = migrating();
+      happen(group);
+      expect(group.start('A', TWO_STORES)).to.equal(null);
+    });
+  }
+
+  it('starts if it has no internal changelog', () => {
+    const table = topology({ ...reader, stateChangelogTopics: [topicInfo('a')] }, counter);
+    expect(migrating().start('A', table)).to.equal(null);
+  });
+});
+
+describe('The time of the last rejoin', () => {
+  const timeOf = ({ coordinator }: GuardedGroup) =>
+    coordinator.entry.group?.knownTopics.rejoinedAtMs;
+  const epochOf = ({ coordinator }: GuardedGroup) => coordinator.entry.group?.groupEpoch ?? -1;
+
+  it('is set by the stop and by each rejoin, and survives a failover', () => {
+    const group = stopped();
+    const stoppedAtMs = group.coordinator.nowMs;
+    expect(timeOf(group)).to.equal(stoppedAtMs);
+    group.coordinator.advance(5_000);
+    group.rejoin({ groupEpoch: epochOf(group), outcome: 'rejoined' });
+    group.coordinator.failOver();
+    expect(timeOf(group)).to.equal(stoppedAtMs + 5_000);
+  });
+
+  it('marks the end of the rejoins until the next run', () => {
+    const group = stopped();
+    const { because } = group.rejoin({ groupEpoch: epochOf(group), outcome: 'ended' });
+    expect(because.join()).to.include('no longer keeps its offsets');
+    expect(timeOf(group)).to.equal(REJOINS_ENDED);
+    group.run(APP, 'B');
+    expect(timeOf(group)).to.equal(null);
+    group.stop();
+    expect(timeOf(group)).to.equal(group.coordinator.nowMs);
+  });
+
+  it('is not stored for a group that runs, has run since, or is gone', () => {
+    const group = stopped();
+    const recordsAt = (groupEpoch: number) =>
+      group.rejoin({ groupEpoch, outcome: 'ended' }).records;
+    const formerEpoch = epochOf(group);
+    group.run(APP, 'B');
+    expect(recordsAt(epochOf(group))).to.deep.equal([]);
+    group.stop();
+    expect(recordsAt(formerEpoch)).to.deep.equal([]);
+    const lastEpoch = epochOf(group);
+    group.deleteGroup();
+    expect(recordsAt(lastEpoch)).to.deep.equal([]);
   });
 });

@@ -133,13 +133,14 @@ describe('a group whose last member of the current topology has gone', () => {
   });
 
   for (const hasReturned of [true, false]) {
-    it(`warns if a fix ${hasReturned ? 'after' : 'before'} its return leaves the canary's repartition topic unread`, () => {
+    it(`journals that a fix ${hasReturned ? 'after' : 'before'} its return leaves the canary's repartition topic unread`, () => {
       const fixture = withCanary(OLD, repartitions('r1'));
       fixture.leave('C');
       if (hasReturned) fixture.heartbeat('A');
+      const { length } = fixture.journal;
       expect(errorOf(fixture.joinWith('F', 2, OLD))).to.equal('NONE');
-      expect(fixture.coordinator.entry.transient.updates.doubt?.text).to.include(
-        'no longer reads r1',
+      expect(fixture.journal.slice(length)).to.include(
+        'The topology abandons the repartition topic r1: unread records remain unprocessed',
       );
     });
   }
@@ -204,7 +205,7 @@ describe('a group whose last member of the current topology has gone', () => {
         epoch: 0,
         obstacle: 'that topology is not stored',
         remedy:
-          'Start an instance of the new version, or deploy the old one with a full stop, in which you empty and delete any new repartition topic (docs/application-changes.md#deploying-with-a-full-stop).',
+          'Start an instance of the new version, or deploy the old one with a full stop, in which you empty any new repartition topic (docs/application-changes.md#deploying-with-a-full-stop).',
       });
       fixture.leave('A');
       expect(errorOf(fixture.joinWith('B', 0, OLD))).to.equal('NONE');

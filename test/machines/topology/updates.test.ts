@@ -20,7 +20,7 @@ import { refineToText } from '../../support/warmup/refiner.ts';
 import { commitOf } from '../admin/offset-samples.ts';
 
 const LAG_FIRST =
-  'Otherwise, stop the input, wait until "headgate groups lag" says that the application is idle, stop all instances, and then delete the dropped topic';
+  'Otherwise, stop the input, wait until "headgate groups lag" says that the application is idle, and stop all instances before you start this version';
 const generated = (index: number) => `app-STATE-STORE-000000000${index}-changelog`;
 
 describe('a topology update', () => {
@@ -124,39 +124,11 @@ describe('a topology update', () => {
     fixture.leave('A');
     fixture.journal.length = 0;
     fixture.joinWith('B', 1, [IN]);
-    expect(fixture.journal.slice(0, 4)).to.deep.equal([
-      'The update to topology epoch 1 may lose state: it no longer reads r1, in which another version may have left records',
+    expect(fixture.journal.slice(0, 3)).to.deep.equal([
       'Compared with topology epoch 0, repartition sink topic "r1" of subtopology "0" was removed, changelog topic "log" of subtopology "0" was removed, subtopology "1" was removed',
       'The topology abandons the changelog topic log: that state is no longer used',
       'The topology abandons the repartition topic r1: unread records remain unprocessed',
     ]);
-  });
-
-  describe('that may lose state', () => {
-    for (const [before, after, text] of [
-      [['log'], ['log2'], 'it drops log and adds log2. If a store was renamed, it starts empty'],
-      [['log'], ['in'], 'it drops log and adds in'],
-      [['in'], ['log'], 'it drops in and adds log'],
-      [[generated(1)], ['log'], `it drops ${generated(1)} and adds log`],
-      [[generated(1)], [1, 5].map(generated), `it adds ${generated(5)} and keeps ${generated(1)}`],
-      [[1, 5].map(generated), [generated(1)], `it drops ${generated(5)} and keeps ${generated(1)}`],
-    ] as [string[], string[], string][]) {
-      it(`is adopted with the warning "${text}"`, () => {
-        const fixture = new UpdateFixture(stores(IN, ...before));
-        expect(errorOf(fixture.joinWith('B', 1, [stores(IN, ...after)]))).to.equal('NONE');
-        expect(fixture.journal[0]).to.include(`epoch 1 may lose state: ${text}`);
-        expect(fixture.coordinator.entry.transient.updates.doubt?.text).to.include(text);
-      });
-    }
-
-    it('has no warning if it only adds or only removes a named store', () => {
-      const fixture = new UpdateFixture(stores(IN, 'log', generated(1)));
-      fixture.joinWith('B', 1, [stores(IN, 'log', 'log2', generated(1))]);
-      fixture.leave('A');
-      fixture.joinWith('C', 2, [stores(IN, 'log2', generated(1))]);
-      expect(fixture.epoch).to.equal(2);
-      expect(fixture.coordinator.entry.transient.updates.doubt).to.equal(undefined);
-    });
   });
 
   describe('that does not fit the partition counts', () => {
@@ -227,7 +199,7 @@ describe('a topology update', () => {
       expect(retry()?.missingTopicsOfUpdate?.map(({ name }) => name)).to.deep.equal(['new-log']);
     });
 
-    it('is told to check the names of its stores before a full stop, and what follows that', () => {
+    it('is told to stop all instances for a prepended pipeline, and what follows that', () => {
       const fixture = new UpdateFixture(stores(IN, generated(1)));
       const prepended = [stores(IN2, generated(1)), stores(IN, generated(5))];
       fixture.directMembers.add('B');
@@ -236,8 +208,8 @@ describe('a topology update', () => {
         ['B', 1],
         ['C', 0],
       ] as const)
-        expect(fixture.joinWith(name, epoch, prepended)?.errorMessage).to.include(
-          'every store keeps its name',
+        expect(fixture.joinWith(name, epoch, prepended)?.errorMessage).to.match(
+          /stop all instances/i,
         );
       fixture.leave('A');
       fixture.coordinator.behaviour = resolveBehaviour('kip', { emptyGroupAdoptsTopology: false });

@@ -3,10 +3,12 @@
  * It follows the operators, which the coordinator cannot see, and must not use the code of its rules.
  */
 
+import type { Topology } from '../../../machines/model/topology.ts';
 import { isStore, type Resource, type Stage, type Version } from './application.ts';
 
 export type Accident =
   | 'a shifted store'
+  | 'a replaced store'
   | 'a dropped repartition topic'
   | 'a store with other inputs'
   | 'a store beside an added or removed one';
@@ -27,11 +29,13 @@ export function findAccidents(old: Version, next: Version): readonly Accident[] 
       (other) =>
         other.stage === stage && other.resource.kind === resource.kind && isOnlyIn(version, other),
     );
+  const isShifted = pairs.some(
+    ({ from, to }) =>
+      from.resource.id === to.resource.id && isOnlyIn(old, from) && isOnlyIn(next, to),
+  );
   const found: Readonly<Record<Accident, boolean>> = {
-    'a shifted store': pairs.some(
-      ({ from, to }) =>
-        from.resource.id === to.resource.id && isOnlyIn(old, from) && isOnlyIn(next, to),
-    ),
+    'a shifted store': isShifted,
+    'a replaced store': !isShifted && replacesChangelog(old.topology, next.topology),
     'a dropped repartition topic': old.application.resources.some(
       (resource) =>
         !isStore(resource) && isOnlyIn(old, { topic: old.topicOf.get(resource.id) ?? '' }),
@@ -48,6 +52,18 @@ export function findAccidents(old: Version, next: Version): readonly Accident[] 
     ),
   };
   return (Object.keys(found) as Accident[]).filter((accident) => found[accident]);
+}
+
+/** Whether each of the two topologies has a changelog that the other lacks. */
+export function replacesChangelog(old: Topology, next: Topology): boolean {
+  const [before, after] = [changelogsOf(old), changelogsOf(next)];
+  return !before.isSubsetOf(after) && !after.isSubsetOf(before);
+}
+
+function changelogsOf({ subtopologies }: Topology): ReadonlySet<string> {
+  return new Set(
+    subtopologies.flatMap((part) => part.stateChangelogTopics.map(({ name }) => name)),
+  );
 }
 
 function unnamedStores({ application: { stages, resources }, topicOf }: Version): readonly Store[] {

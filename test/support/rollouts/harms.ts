@@ -5,7 +5,8 @@
  * - A: No input partition has two readers. A repartition topic that a running member writes has a
  *   reader, or gets one as tasks move. No record skips or repeats it.
  * - B: No changelog has two writers.
- * - C: No state starts empty without a warning, unless the update only adds stores.
+ * - C: No store loses its state in an update that adds, removes and renames none. Only a gateway
+ *   refuses the other losses, which `accidents.ts` finds.
  * - D: No repair changes a topic that is in use.
  *
  * This is the oracle for the coordinator's rules, so it must not use their code.
@@ -17,8 +18,6 @@ import { INPUTS, isStore, PATTERNS, type Version } from './application.ts';
 export type Harm = {
   readonly invariant: 'A' | 'B' | 'C' | 'D';
   readonly text: string;
-  /** The change may be deliberate, so a warning is enough. */
-  readonly needsOnlyWarning?: boolean;
 };
 
 /** The partition count of each topic. */
@@ -52,15 +51,11 @@ export function findHarms(
   existing: PartitionCounts,
 ): readonly Harm[] {
   const topologies = running.map(({ topology }) => topology);
-  // If each operator keeps its topic, any loss of state is that of an earlier update.
-  const movesOperator = [...next.topicOf].some(([id, topic]) => current.topicOf.get(id) !== topic);
+  const lost = running.includes(current) ? findLostState(current, next) : undefined;
   const mixed = findMixedHarm(topologies, next.topology);
   const inUse = topologies.flatMap((topology) => Object.keys(internalCounts(topology, existing)));
   return [
-    ...(mixed === undefined ? [] : [mixed]),
-    ...(movesOperator ? running : []).flatMap(
-      (version) => findLostState(version, next, version === current) ?? [],
-    ),
+    ...[mixed ?? [], lost ?? []].flat(),
     ...misfitsOf(next.topology, existing)
       .filter((name) => inUse.includes(name))
       .map((name): Harm => ({ invariant: 'D', text: `${name} is in use, but must be resized` })),
@@ -146,22 +141,14 @@ function follow(topic: string, mix: Mix, group: Topology, hops = 8): readonly st
   return repartitionSinkTopics.flatMap((sink) => [sink, ...follow(sink, mix, group, hops - 1)]);
 }
 
-/** Checks C by what each operator finds in its topic. Unread records count as its state. */
-function findLostState(old: Version, next: Version, isPredecessor: boolean): Harm | undefined {
+/** Checks C by what each store finds in its changelog. */
+function findLostState(old: Version, next: Version): Harm | undefined {
   const storesOf = ({ application }: Version) => application.resources.filter(isStore);
   const [before, after] = [storesOf(old), storesOf(next)];
-  const added = after.find(({ id }) => !old.topicOf.has(id));
-  const isReplaced = added !== undefined && before.some(({ id }) => !next.topicOf.has(id));
-  const moved = next.application.resources.filter(
-    ({ id }) => old.topicOf.has(id) && old.topicOf.get(id) !== next.topicOf.get(id),
-  );
-  const lost = moved[0] ?? (isReplaced ? added : undefined);
-  if (lost === undefined) return undefined;
-  // Nobody can have meant to reset a store in an update that adds, removes and renames none.
-  const isAccident =
-    isPredecessor && moved.some(isStore) && JSON.stringify(before) === JSON.stringify(after);
-  const text = `the operator that writes ${next.topicOf.get(lost.id)} does not find its state there`;
-  return { invariant: 'C', text, needsOnlyWarning: !isAccident };
+  const moved = after.find(({ id }) => old.topicOf.get(id) !== next.topicOf.get(id));
+  if (moved === undefined || JSON.stringify(before) !== JSON.stringify(after)) return undefined;
+  const text = `the operator that writes ${next.topicOf.get(moved.id)} does not find its state there`;
+  return { invariant: 'C', text };
 }
 
 /** Returns the number of tasks of a subtopology. */

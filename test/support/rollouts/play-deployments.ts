@@ -9,14 +9,14 @@ import { misfitsOf } from './harms.ts';
 import { UpdatedGroup } from './play-updates.ts';
 import { VersionGenerator } from './version-generator.ts';
 
-type SafeChange = 'an unchanged application' | 'a renamed store' | 'a return';
+type SafeChange = 'an unchanged application' | 'an accepted rename' | 'a return';
 
 const DEPLOYMENTS = 12;
 /** The rules for members of two versions refuse more than accidents, and `play-updates.ts` checks them. */
 const CONFLICT = /while other members run/;
 
-/** A group whose application has committed an offset, and is never reset. */
-class CommittingGroup extends GuardedGroup {
+/** A group whose joins all have a gateway's evidence. */
+class DeployedGroup extends GuardedGroup {
   constructor() {
     super();
     const { coordinator } = this;
@@ -25,14 +25,12 @@ class CommittingGroup extends GuardedGroup {
       this.ids.set(name, this.ids.get(name) ?? `${this.ids.size}-`.padEnd(22, 'A'));
       setTopic(name, partitionCount);
     };
-    this.offsets.set('in', 1n);
   }
 
   override join(
     ...[name, options]: Parameters<GuardedGroup['join']>
   ): HeartbeatResponse | undefined {
-    const offsets = [{ name: 'in', topicId: this.ids.get('in') ?? '', digest: 1n }];
-    return super.join(name, { with: { ...options?.with, evidence: { offsets } } });
+    return super.join(name, { with: { ...options?.with, evidence: this.evidence() } });
   }
 }
 
@@ -44,10 +42,11 @@ class CommittingGroup extends GuardedGroup {
 export function checkDeployments(seed: number): readonly string[] {
   const random = new SeededRandom(seed);
   const generator = new VersionGenerator(random, { swapsLogic: true });
-  const fixture = new CommittingGroup();
+  const fixture = new DeployedGroup();
   let current = generator.first();
   let previous: Version | undefined;
   const group = new UpdatedGroup(current, fixture);
+  fixture.commit('in');
   const shown: string[] = [];
   for (let index = 1; index <= DEPLOYMENTS; index++) {
     group.settle();
@@ -64,7 +63,7 @@ export function checkDeployments(seed: number): readonly string[] {
       (earlier ? deriveVersion(earlier.application, epoch) : generator.next(current, epoch));
     const hasReaders = next.application.resources.every(({ kind }) => kind !== 'UNREAD');
     if (!hasReaders || misfitsOf(next.topology, group.topics).length > 0) continue;
-    const safe = renamed ? 'a renamed store' : findSafeChange(next, current, previous);
+    const safe = renamed ? 'an accepted rename' : findSafeChange(next, current, previous);
     const accidents = safe === undefined ? findAccidents(current, next) : [];
 
     const members = [...group.running.keys()];
@@ -73,6 +72,12 @@ export function checkDeployments(seed: number): readonly string[] {
       fixture.stop();
     }
     if (random.below(4) === 0) group.failOver(false);
+    if (renamed !== undefined) {
+      const { outcome, history } = group.update(`m${index}`, next, false);
+      if (outcome !== 'refused')
+        throw new Error([`Seed ${seed}: a replaced store is ${outcome}`, ...history].join('\n'));
+      fixture.acceptLoss();
+    }
     const { outcome, history } = group.update(`m${index}`, next, random.below(2) > 0);
     const place = isRolling ? 'a running group' : 'an empty group';
     const isAdopted = outcome === 'adopted';
@@ -104,7 +109,7 @@ function findSafeChange(
 
 function mayConflict(change: SafeChange | undefined, { application }: Version): boolean {
   const hasPattern = application.stages.some(({ patterns }) => patterns.length > 0);
-  return change === 'a return' || (change === 'a renamed store' && hasPattern);
+  return change === 'a return' || (change === 'an accepted rename' && hasPattern);
 }
 
 /** Describes a topology without its epoch, and regardless of the order of its topics. */

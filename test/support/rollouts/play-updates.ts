@@ -10,7 +10,6 @@ import { VersionGenerator } from './version-generator.ts';
 export type Verdict = {
   /** An update that is `waiting` would not be adopted until somebody changes an existing topic. */
   readonly outcome: 'adopted' | 'waiting' | 'refused';
-  readonly isWarned: boolean;
   readonly harms: readonly Harm[];
   /** The versions and events up to this update, and the response to it. */
   readonly history: readonly string[];
@@ -57,11 +56,9 @@ export function checkUpdates(seed: number, count: number): readonly Verdict[] {
 }
 
 /** Describes a harm that the coordinator has let through, if there is one. */
-export function findViolation({ outcome, isWarned, harms, history }: Verdict): string | undefined {
-  const harm = harms.find(({ invariant, needsOnlyWarning }) =>
-    outcome === 'waiting'
-      ? invariant === 'D'
-      : outcome === 'adopted' && !(needsOnlyWarning && isWarned),
+function findViolation({ outcome, harms, history }: Verdict): string | undefined {
+  const harm = harms.find(({ invariant }) =>
+    outcome === 'waiting' ? invariant === 'D' : outcome === 'adopted',
   );
   return harm && [`Invariant ${harm.invariant}: ${harm.text}`, ...history].join('\n');
 }
@@ -88,14 +85,13 @@ export class UpdatedGroup {
   }
 
   update(name: string, version: Version, isDirect: boolean): Verdict {
-    const { coordinator, directMembers } = this.#fixture;
+    const { directMembers } = this.#fixture;
     const harms = findHarms(
       [...this.running.values()],
       this.#adopted.get(this.epoch) ?? version,
       version,
       this.topics,
     );
-    const earlierDoubt = coordinator.entry.transient.updates.doubt;
     if (isDirect) directMembers.add(name);
     const { error, errorMessage } = this.#join(name, version) ?? {};
     const sender = isDirect ? `${name} (direct)` : name;
@@ -107,7 +103,6 @@ export class UpdatedGroup {
     const waits = error === 'COORDINATOR_LOAD_IN_PROGRESS';
     return {
       outcome: error === 'NONE' ? 'adopted' : waits ? 'waiting' : 'refused',
-      isWarned: coordinator.entry.transient.updates.doubt !== earlierDoubt,
       harms,
       history: [...this.#history],
     };
