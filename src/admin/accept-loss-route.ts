@@ -4,7 +4,11 @@ import { arrayOf, BOOLEAN, INTEGER, objectOf, orNull, STRING } from './json-sche
 import { json, type Route, requireGroup } from './route.ts';
 import { GROUP_OWNER } from './scope.ts';
 
-export type AcceptLossBody = { readonly topics: readonly string[]; readonly execute?: boolean };
+export type AcceptLossBody = {
+  /** By default, every topic for which the group is stopped or was last refused. */
+  readonly topics?: readonly string[] | undefined;
+  readonly execute?: boolean;
+};
 
 export type LossView = {
   readonly topic: string;
@@ -19,8 +23,9 @@ export type LossView = {
 
 export type AcceptLossResponse = {
   readonly groupId: string;
-  /** False for a dry run. */
+  /** False for a dry run, and if there was no loss to accept. */
   readonly executed: boolean;
+  /** Empty if the request names no topics and the group is not refused. */
   readonly losses: readonly LossView[];
 };
 
@@ -35,6 +40,7 @@ export const acceptLossRoute: Route = {
   path: ['groups', ':groupId', 'accept-loss'],
   description: 'acceptance of the loss of topics, which is a dry run unless execute is true',
   scope: GROUP_OWNER,
+  acceptsGroupToken: true,
   body: {
     maxBytes: 65_536,
     schema: {
@@ -43,7 +49,6 @@ export const acceptLossRoute: Route = {
         topics: { ...arrayOf({ ...STRING, maxLength: 249 }), minItems: 1, maxItems: 200 },
         execute: BOOLEAN,
       },
-      required: ['topics'],
       additionalProperties: false,
     },
   },
@@ -67,11 +72,12 @@ export const acceptLossRoute: Route = {
     409: 'Headgate runs standalone or with protocol.profile=kafka, and so refuses no loss',
   },
   async handle({ groupId, body }, dependencies) {
-    const { topics, execute = false } = body as AcceptLossBody;
+    const { topics = [], execute = false } = body as AcceptLossBody;
     const outcome = await dependencies.acceptLoss({ groupId, topics, execute });
     if (outcome.kind === 'accepted') {
       const { losses } = outcome;
-      return json({ groupId, executed: execute, losses } satisfies AcceptLossResponse);
+      const executed = execute && losses.length > 0;
+      return json({ groupId, executed, losses } satisfies AcceptLossResponse);
     }
     // For a classic group, this gives a more helpful message.
     if (outcome.kind === 'unknownGroup') requireGroup(groupId, dependencies);

@@ -1,4 +1,4 @@
-/** A group token opens one group's drain, joined and scaling routes, in place of the admin token. */
+/** A group token opens one group's drain, joined, scaling and accept-loss routes, in place of the admin token. */
 
 import { createHmac } from 'node:crypto';
 import type { Secret } from '../lib/secret.ts';

@@ -69,7 +69,7 @@ export function checkToken(
   return unauthorized(
     'group',
     groupId === undefined
-      ? "A group token opens only that group's drain, joined and scaling routes. Use the value of admin.token."
+      ? "A group token opens only that group's drain, joined, scaling and accept-loss routes. Use the value of admin.token."
       : `The token is for group "${claimed}", not "${groupId}". Create the right one with "headgate groups token".`,
   );
 }

@@ -23,6 +23,15 @@ export type AdminEndpoint = HostPort & {
 /** A failure after which the command line looks for a group with a similar id. */
 export class UnknownGroupError extends CommandError {}
 
+/** What a request needs, so that a user is not sent for a stronger token than that. */
+type Access = 'read' | 'group' | 'admin';
+
+const TOKENS: Readonly<Record<Access, string>> = {
+  read: 'the value of admin.read.token or admin.token',
+  group: "the group's token or the value of admin.token",
+  admin: 'the value of admin.token',
+};
+
 type HttpResponse = { readonly status: number; readonly body: string };
 
 /**
@@ -32,10 +41,15 @@ type HttpResponse = { readonly status: number; readonly body: string };
  * @param post The JSON body of a POST request. Without it, the method is GET.
  * @throws {CommandError} If the server is unreachable, times out or returns an error.
  */
-export async function fetchAdmin<T>(admin: AdminEndpoint, path: string, post?: object): Promise<T> {
+export async function fetchAdmin<T>(
+  admin: AdminEndpoint,
+  path: string,
+  post?: object,
+  access: Access = post === undefined ? 'read' : 'admin',
+): Promise<T> {
   const { status, body } = await requestAdmin(admin, path, post);
   if (status === 200 && body !== undefined) return body as T;
-  throw responseError(admin, status, body, post === undefined ? 'read' : 'admin');
+  throw responseError(admin, status, body, access);
 }
 
 /** Like {@link fetchAdmin}, but resolves with any status. The body is undefined unless it is JSON. */
@@ -75,19 +89,17 @@ export async function* streamAdmin(admin: AdminEndpoint, path: string): AsyncGen
   }
 }
 
-/** @param access What the request needs, so that a reader is not sent for the token that can change things. */
 export function responseError(
   admin: AdminEndpoint,
   status: number,
   body: unknown,
-  access: 'read' | 'admin' = 'read',
+  access: Access = 'read',
 ): CommandError {
   // The server says why it rejects a group token.
   if (status === 401 && claimedGroupId(admin.token?.reveal() ?? '') === undefined) {
     const problem = admin.token === undefined ? 'requires a token' : 'rejected the token';
-    const settings = access === 'read' ? 'admin.read.token or admin.token' : 'admin.token';
     return new CommandError(
-      `The admin server at ${formatHostPort(admin)} ${problem}. Pass the value of ${settings} with --admin-token-file or HEADGATE_ADMIN_TOKEN.`,
+      `The admin server at ${formatHostPort(admin)} ${problem}. Pass ${TOKENS[access]} with --admin-token-file or HEADGATE_ADMIN_TOKEN.`,
     );
   }
   if (status === 431) {

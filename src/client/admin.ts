@@ -3,7 +3,7 @@ import type { ResponseOf } from '../wire/apis.ts';
 import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
 import { EARLIEST, LATEST } from '../wire/messages/list-offsets.ts';
 import type { PartitionOffset, TopicListing, TopicOptions, TopicPartition } from './client-api.js';
-import { firstEntry, isRetriableCode, throwIfError } from './client-error.ts';
+import { firstEntry, isRetriableCode, TO_DESCRIBE, throwIfError } from './client-error.ts';
 import {
   type BrokerNode,
   ClusterClient,
@@ -200,7 +200,7 @@ export class AdminClient {
           include.description === true && connection.version('StreamsGroupDescribe') > 0,
       });
       const group = firstEntry(response.groups, 'StreamsGroupDescribe');
-      throwIfError(group, action);
+      throwIfError(group, action, TO_DESCRIBE);
       return { group, coordinator };
     });
   }
@@ -224,8 +224,8 @@ export class AdminClient {
       const response = await connection.request('OffsetFetch', request, { version });
       const { topics, errorCode } =
         version >= BATCHED_FETCH_SINCE ? firstEntry(response.groups, 'OffsetFetch') : response;
-      throwIfError({ errorCode }, action);
-      throwIfPartitionError(topics, action);
+      throwIfError({ errorCode }, action, TO_DESCRIBE);
+      throwIfPartitionError(topics, action, TO_DESCRIBE);
       return topics.flatMap(({ name, partitions }) =>
         partitions
           .filter(({ committedOffset }) => committedOffset >= 0n)
@@ -263,27 +263,11 @@ export class AdminClient {
         { groupId, memberId, generationIdOrMemberEpoch: memberEpoch, topics },
         { version: connection.version('OffsetCommit', COMMIT_BY_NAME_MAX) },
       );
-      throwIfPartitionError(response.topics, action, {
+      const rights = { group: 'READ', topic: 'READ' };
+      throwIfPartitionError(response.topics, action, rights, {
         UNKNOWN_MEMBER_ID:
           committer === undefined ? 'the group still has members' : 'the member was removed',
       });
-    });
-  }
-
-  /** Commits an offset of an empty group again, with its leader epoch and metadata. */
-  async recommitOffset(groupId: string, committed: CommittedOffset): Promise<void> {
-    const topics = nestByTopic([committed], ({ offset, leaderEpoch, metadata }) => ({
-      committedOffset: offset,
-      committedLeaderEpoch: leaderEpoch,
-      committedMetadata: metadata,
-    }));
-    await this.#withCoordinator(groupId, 'commit offsets of', async (connection, action) => {
-      const response = await connection.request(
-        'OffsetCommit',
-        { groupId, topics },
-        { version: connection.version('OffsetCommit', COMMIT_BY_NAME_MAX) },
-      );
-      throwIfPartitionError(response.topics, action);
     });
   }
 
@@ -291,8 +275,9 @@ export class AdminClient {
     const topics = nestByTopic(partitions, () => ({}));
     await this.#withCoordinator(groupId, 'delete offsets of', async (connection, action) => {
       const response = await connection.request('OffsetDelete', { groupId, topics });
-      throwIfError(response, action);
-      throwIfPartitionError(response.topics, action);
+      const rights = { group: 'DELETE', topic: 'READ' };
+      throwIfError(response, action, rights);
+      throwIfPartitionError(response.topics, action, rights);
     });
   }
 
@@ -365,7 +350,10 @@ export class AdminClient {
         includeSynonyms: true,
       });
       const result = firstEntry(response.results, 'DescribeConfigs');
-      throwIfError(result, `show the settings of group "${groupId}"`);
+      throwIfError(result, `show the settings of group "${groupId}"`, {
+        group:
+          'DESCRIBE_CONFIGS (before Kafka 4.0, DESCRIBE), and for a change also ALTER_CONFIGS,',
+      });
       return result.configs.map(({ name, value: text, configSource, synonyms }) => ({
         name,
         value: text,
@@ -390,7 +378,9 @@ export class AdminClient {
         resources: [{ resourceType: GROUP_RESOURCE, resourceName: groupId, configs }],
       });
       const result = firstEntry(response.responses, 'IncrementalAlterConfigs');
-      throwIfError(result, `change the settings of group "${groupId}"`);
+      throwIfError(result, `change the settings of group "${groupId}"`, {
+        group: 'ALTER_CONFIGS (before Kafka 4.0, READ and DELETE)',
+      });
     });
   }
 
@@ -406,7 +396,9 @@ export class AdminClient {
         topics: [{ name, numPartitions, replicationFactor, configs: entries }],
         timeoutMs: CONTROLLER_TIMEOUT_MS,
       });
-      throwIfError(firstEntry(response.topics, 'CreateTopics'), `create topic "${name}"`);
+      throwIfError(firstEntry(response.topics, 'CreateTopics'), `create topic "${name}"`, {
+        topic: 'CREATE',
+      });
     });
   }
 

@@ -40,6 +40,11 @@ export function isRetriable({ failure, error, cause }: ClientError): boolean {
   return failure === 'unreachable' || failure === 'timeout' || failure === 'lost';
 }
 
+/** The ACL operations that a request needs. A broker's denial names only the type of the resource. */
+export type Rights = { readonly group?: string; readonly topic?: string };
+
+export const TO_DESCRIBE: Rights = { group: 'DESCRIBE', topic: 'DESCRIBE' };
+
 /** Brokers usually send these errors without a message. */
 const DEFAULT_REASONS: Partial<Record<string, string>> = {
   GROUP_AUTHORIZATION_FAILED: "access was denied. Check the user's ACLs on the group",
@@ -53,16 +58,27 @@ const DEFAULT_REASONS: Partial<Record<string, string>> = {
  * Throws a {@link ClientError} if a response, or an entry in one, has an error.
  *
  * @param action Completes the message "Cannot ...".
+ * @param rights Lets the message of a denial name the missing right.
  */
 export function throwIfError(
   result: { readonly errorCode: number; readonly errorMessage?: string | null },
   action: string,
+  rights: Rights = {},
 ): void {
   const error = errorName(result.errorCode);
   if (error === 'NONE') return;
+  const missing = missingRight(error, rights);
+  const given = result.errorMessage?.replace(/\.$/, '');
   const reason =
-    result.errorMessage || DEFAULT_REASONS[error] || 'the broker sent no error message';
+    missing === undefined
+      ? result.errorMessage || DEFAULT_REASONS[error] || 'the broker sent no error message'
+      : `${given || 'access was denied'}. The user needs ${missing}`;
   throw new ClientError('rejected', `Cannot ${action}: ${error}: ${reason}`, { error });
+}
+
+function missingRight(error: WireErrorName, { group, topic }: Rights): string | undefined {
+  if (error === 'GROUP_AUTHORIZATION_FAILED') return group && `${group} on the group`;
+  return error === 'TOPIC_AUTHORIZATION_FAILED' ? topic && `${topic} on each topic` : undefined;
 }
 
 export function firstEntry<T>(entries: readonly T[], api: string): T {

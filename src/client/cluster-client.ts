@@ -142,6 +142,7 @@ export class ClusterClient {
     throwIfError(
       { errorCode, errorMessage: advice ?? errorMessage },
       `${action} at ${formatHostPort(connection.address)}`,
+      { group: 'DESCRIBE' },
     );
     return { nodeId: coordinator.nodeId, host: coordinator.host, port: coordinator.port };
   }

@@ -1,7 +1,7 @@
 import { decodeConsumerSubscription } from '../wire/classic-streams/consumer-protocol.ts';
 import { ERROR_CODES } from '../wire/errors.ts';
 import { WireError } from '../wire/wire-error.ts';
-import { ClientError, firstEntry, throwIfError } from './client-error.ts';
+import { ClientError, firstEntry, TO_DESCRIBE, throwIfError } from './client-error.ts';
 import type { ClientConnection } from './connection.ts';
 
 /** The members of a group that is not a streams group, and the topics that they read. */
@@ -27,7 +27,7 @@ export async function fetchSubscriptions(
   const { groups } = await connection.request(api, { groupIds: [groupId] });
   const group = firstEntry<(typeof groups)[number]>(groups, api);
   if (group.errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return NO_MEMBERS;
-  throwIfError(group, action);
+  throwIfError(group, action, TO_DESCRIBE);
   // Only the assignment shows the topics that a pattern matches.
   const topics = group.members.flatMap(({ subscribedTopicNames, assignment }) => [
     ...subscribedTopicNames,
@@ -44,7 +44,7 @@ async function fetchClassic(
   const { groups } = await connection.request('DescribeGroups', { groups: [groupId] });
   const group = firstEntry(groups, 'DescribeGroups');
   if (group.errorCode === ERROR_CODES.GROUP_ID_NOT_FOUND) return NO_MEMBERS;
-  throwIfError(group, action);
+  throwIfError(group, action, TO_DESCRIBE);
   const { members, protocolType } = group;
   const memberCount = members.length;
   // Other protocol types, such as Kafka Connect's, do not subscribe to topics.

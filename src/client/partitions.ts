@@ -2,7 +2,7 @@
 
 import { ERROR_CODES, errorName, type WireErrorName } from '../wire/errors.ts';
 import type { TopicPartition } from './client-api.js';
-import { throwIfError } from './client-error.ts';
+import { type Rights, throwIfError } from './client-error.ts';
 
 const FAILURES_SHOWN_MAX = 10;
 
@@ -35,6 +35,7 @@ export function nestByTopic<T extends TopicPartition, F>(
 export function throwIfPartitionError(
   topics: readonly TopicResult[],
   action: string,
+  rights: Rights,
   hints: Partial<Record<WireErrorName, string>> = {},
 ): void {
   const results = topics.flatMap(({ name, partitions }) =>
@@ -51,5 +52,5 @@ export function throwIfPartitionError(
   const errorMessage =
     hints[errorName(errorCode)] ??
     `${failed.length} of ${results.length} partitions failed (${names})`;
-  throwIfError({ errorCode, errorMessage }, action);
+  throwIfError({ errorCode, errorMessage }, action, rights);
 }

@@ -37,7 +37,7 @@ describe('the console for a group that has lost a topic', () => {
     await new ScriptedMember(connection, options).join();
     await page.goto(`${adminUrl}/console/`);
     await page.getByRole('link', { name: groupId }).click();
-    const command = `headgate groups accept-loss '${groupId}' --topic ${name}`;
+    const command = `headgate groups accept-loss '${groupId}'`;
     await see(
       page.locator('.event.error'),
       `a changelog was deleted with the state in it (${name})`,

@@ -53,6 +53,39 @@ describe('AdminClient', () => {
     await second.stop();
   });
 
+  it('names the missing right in each denial, whatever the broker says', async () => {
+    const { GROUP_AUTHORIZATION_FAILED: group, TOPIC_AUTHORIZATION_FAILED: topic } = ERROR_CODES;
+    const denied = { errorCode: group, errorMessage: 'Group authorization failed.' };
+    const topics = [{ name: 'in', partitions: [{ partitionIndex: 0, errorCode: topic }] }];
+    const offsets = [{ topic: 'in', partition: 0, offset: 1n }];
+    for (const broker of [first, second]) {
+      broker.on('DescribeConfigs', () => ({ results: [denied] }));
+      broker.on('IncrementalAlterConfigs', () => ({ responses: [denied] }));
+      broker.on('StreamsGroupDescribe', () => ({ groups: [denied] }));
+      broker.on('DescribeGroups', () => ({ groups: [{ errorCode: group }] }));
+      broker.on('OffsetFetch', () => ({ groups: [{ errorCode: group }] }));
+      broker.on('OffsetCommit', () => ({ topics }));
+      broker.on('OffsetDelete', () => ({ errorCode: group }));
+      broker.on('CreateTopics', () => ({ topics: [{ name: 'in', errorCode: topic }] }));
+    }
+    expect(String(await rejectionOf(client.groupConfigs('g')))).to.equal(
+      'ClientError: Cannot show the settings of group "g": GROUP_AUTHORIZATION_FAILED: Group authorization failed. The user needs DESCRIBE_CONFIGS (before Kafka 4.0, DESCRIBE), and for a change also ALTER_CONFIGS, on the group',
+    );
+    for (const [call, right] of [
+      [
+        () => client.alterGroupConfigs('g', new Map()),
+        'ALTER_CONFIGS (before Kafka 4.0, READ and DELETE) on the group',
+      ],
+      [() => client.describe('g'), 'DESCRIBE on the group'],
+      [() => client.subscriptions('g', 'classic'), 'DESCRIBE on the group'],
+      [() => client.committedOffsets('g'), 'DESCRIBE on the group'],
+      [() => client.commitOffsets('g', offsets), 'READ on each topic'],
+      [() => client.deleteOffsets('g', offsets), 'DELETE on the group'],
+      [() => client.createTopic('in', 1), 'CREATE on each topic'],
+    ] as const)
+      expect(String(await rejectionOf(call()))).to.contain(`. The user needs ${right}`);
+  });
+
   it('connects to the first reachable address', async () => {
     await first.stop();
     const other = await AdminClient.connect(

@@ -50,9 +50,10 @@ describe('groups accept-loss', () => {
   });
   afterEach(() => deployment.close());
 
-  it('lifts the refusal of a lost changelog only with --execute, and records that', async () => {
+  it("lifts the refusal of a lost changelog with the group's token, only with --execute, and records that", async () => {
     deployment.cluster.topics.delete(CHANGELOG);
-    const command = `accept-loss ${GROUP} --topic ${CHANGELOG}`;
+    io.environment = { HEADGATE_ADMIN_TOKEN: groupToken(new Secret(ADMIN_TOKEN), GROUP) };
+    const command = `accept-loss ${GROUP}`;
     expect(await runCountingGroup(owner.address)).to.contain(`"headgate groups ${command}"`);
 
     expect(await run(command), io.errors).to.equal(0);
@@ -70,7 +71,8 @@ describe('groups accept-loss', () => {
     expect(io.output).to.equal(loss);
     expect(io.errors).to.contain('Nothing was deleted.');
     expect(await runCountingGroup(owner.address)).to.equal('ran');
-    expect(loggedChanges()).to.deep.equal(['admin 200']);
+    expect(loggedChanges()).to.deep.equal(['group 200']);
+    io.environment = { HEADGATE_ADMIN_TOKEN: ADMIN_TOKEN };
     await waitFor('the journal entry', async () => {
       await run(`why ${GROUP} --steps`);
       return io.output.includes(`An operator accepted the loss of ${CHANGELOG}`) || undefined;
@@ -102,7 +104,7 @@ describe('groups accept-loss', () => {
     expect(await runCountingGroup(owner.address)).to.contain('A changelog was deleted');
   });
 
-  it('changes nothing for an unknown group or topic, or without the admin token', async () => {
+  it('changes nothing for an unknown group or topic, without a refusal, or with a wrong token', async () => {
     const before = knownTopics();
     const command = `accept-loss ${GROUP} --topic ${CHANGELOG} --execute`;
     expect(await run(`${command} --topic other`)).to.equal(1);
@@ -112,14 +114,25 @@ describe('groups accept-loss', () => {
     expect(owner.coordinator.view('nobody') ?? other.coordinator.view('nobody')).to.equal(
       undefined,
     );
-    expect(await run(`accept-loss ${GROUP} --execute`)).to.equal(2);
-    expect(io.errors).to.contain("required option '--topic <topic>' not specified");
-    for (const token of [groupToken(new Secret(ADMIN_TOKEN), GROUP), READ_TOKEN]) {
+    expect(await run(`accept-loss ${GROUP} --execute --json`), io.errors).to.equal(0);
+    expect(JSON.parse(io.output)).to.deep.equal({ groupId: GROUP, executed: false, losses: [] });
+    expect(io.errors).to.equal(
+      'Nothing was changed, because group "orders" is not refused for a loss. Headgate forgets the refusal of a new version when it restarts, so start that version once more, or name the topics with --topic.\n',
+    );
+    for (const token of [groupToken(new Secret(ADMIN_TOKEN), 'billing'), READ_TOKEN, '']) {
       io.environment = { HEADGATE_ADMIN_TOKEN: token };
       expect(await run(command)).to.equal(1);
     }
+    expect(io.errors).to.contain("Pass the group's token or the value of admin.token");
     expect(knownTopics()).to.deep.equal(before);
-    expect(loggedChanges()).to.deep.equal(['admin 404', 'admin 404', 'group 401', 'read-only 403']);
+    expect(loggedChanges()).to.deep.equal([
+      'admin 404',
+      'admin 404',
+      'admin 200',
+      'group 401',
+      'read-only 403',
+      'none 401',
+    ]);
   });
 });
 

@@ -3,11 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { NO_KNOWN_TOPICS } from '../../machines/model/known-topics.ts';
+import { ScriptedMember } from '../../src/client/member.ts';
 import { formatHostPort } from '../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
+import { offsetKey, STREAMS_METADATA } from '../support/fake-kafka/committed-offsets.ts';
 import { CHANGELOG, GROUP, runCountingGroup } from '../support/gateway/counting-group.ts';
 import { FakeDeployment, type TestInstance } from '../support/gateway/fake-deployment.ts';
+import { answered, runs, stopIn } from '../support/gateway/stateful-group.ts';
 import { waitFor } from '../support/wait-for.ts';
 
 const LOST = 'A changelog was deleted';
@@ -37,6 +40,15 @@ describe('a stopped group', () => {
         return { name, errorCode };
       }),
     }));
+  const commits = () => {
+    const { offsets, offsetMetadata } = deployment.cluster.group(GROUP);
+    return [...offsets].map(([key, offset]) => [offset, offsetMetadata.get(key)]);
+  };
+  function commitAsApplication(partition: number, offset: bigint): void {
+    const { offsets, offsetMetadata } = deployment.cluster.group(GROUP);
+    offsets.set(offsetKey('in', partition), offset);
+    offsetMetadata.set(offsetKey('in', partition), STREAMS_METADATA);
+  }
   async function runAndStop(): Promise<void> {
     expect(await runCountingGroup(server.address)).to.equal('ran');
     await waitFor(
@@ -64,23 +76,42 @@ describe('a stopped group', () => {
   });
 
   describe('after groups delete-internal-topics', () => {
-    it('starts at once, and its offset was committed again for a year', async () => {
-      const committed = { partitionIndex: 0, committedOffset: 5n, committedLeaderEpoch: 3 };
-      const topics = [{ name: 'in', partitions: [{ ...committed, metadata: 'time' }] }];
-      broker().on('OffsetFetch', ({ groups }) =>
-        groups.length === 0 ? { topics } : { groups: [{ groupId: GROUP, topics }] },
-      );
+    it('starts at once, because all its offsets were committed again without metadata', async () => {
+      commitAsApplication(1, 7n);
       expect(await deleteTopics('--execute'), io.errors).to.equal(0);
       expect(io.errors).to.equal(
         "Deleted the topics. Delete each instance's local state before it starts again.\n",
       );
-      const commit = broker().requests('OffsetCommit').at(-1);
-      expect(commit?.retentionTimeMs).to.equal(365n * 24n * 3_600_000n);
-      // The last version with a retention time has no leader epoch.
-      expect(commit?.topics[0]?.partitions).to.deep.equal([
-        { ...committed, committedLeaderEpoch: -1, committedMetadata: 'time' },
+      expect(commits()).to.deep.equal([
+        [5n, ''],
+        [7n, ''],
       ]);
       expect(await runCountingGroup(server.address)).to.equal('ran');
+    });
+
+    it('keeps its commits while a changelog remains, and starts after the printed command', async () => {
+      const second = 'orders-sums-changelog';
+      const stateChangelogTopics = [CHANGELOG, second].map((name) => ({ name }));
+      const subtopologies = [{ subtopologyId: '0', sourceTopics: ['in'], stateChangelogTopics }];
+      const connection = await deployment.connect(server.address);
+      const member = () =>
+        new ScriptedMember(connection, { groupId: GROUP, topology: { epoch: 0, subtopologies } });
+      const first = member();
+      await runs(first);
+      await first.leave();
+      await waitFor(
+        'the stop',
+        async () => (await storedGroup()).knownTopics.offsetsAtStop ?? undefined,
+      );
+      expect(await deleteTopics('--execute', `--topic=${second}`), io.errors).to.equal(0);
+      const command = `groups accept-loss orders --topic ${second}`;
+      expect(io.errors).to.contain(
+        `was not reset. To let it start without the missing topics, run "headgate ${command}".`,
+      );
+      expect(commits()).to.deep.equal([[5n, STREAMS_METADATA]]);
+      expect(stopIn(await answered(() => member().join()))).to.contain(LOST);
+      await run(...command.split(' '), '--execute', `--admin=${server.adminUrl}`);
+      await runs(member());
     });
 
     it('forgets a topic that was already lost, but not in a dry run', async () => {
@@ -117,7 +148,7 @@ describe('a stopped group', () => {
       }));
       expect(await deleteTopics('--execute'), io.errors).to.equal(0);
       expect(deployment.cluster.topics.has(CHANGELOG)).to.equal(false);
-      expect(io.errors).to.match(/Warning: Headgate may refuse .*GROUP_AUTHORIZATION_FAILED/);
+      expect(io.errors).to.match(/Warning: Headgate may refuse .*The user needs READ on the group/);
       const [, command = ''] = /run "headgate (.*)"/.exec(io.errors) ?? [];
       deployment.cluster.restoreHandlers();
       await run(...command.split(' '), `--admin=${server.adminUrl}`);
@@ -139,6 +170,24 @@ describe('a stopped group', () => {
     const request = { topicNames: [CHANGELOG], timeoutMs: 1_000 };
     await connection.request('DeleteTopics', request, { version: 5 });
     expect(await runCountingGroup(server.address)).to.contain(LOST);
+  });
+
+  it('starts without its state on a Headgate that does not know it, after the printed command', async () => {
+    commitAsApplication(1, 0n);
+    for (let count = 0; count < 5; count++)
+      deployment.cluster.kafka.partition('in', 0).commit(Buffer.from('k'), Buffer.from('v'));
+    await server.stop();
+    deployment.cluster.topics.delete(CHANGELOG);
+    await serve('spare');
+    const [, command = ''] =
+      /run "headgate (.*)"/.exec(await runCountingGroup(server.address)) ?? [];
+    expect(command).to.equal('groups reset-offsets orders --all-topics --to-current --execute');
+    await run(...command.split(' '), `--bootstrap=${formatHostPort(server.address)}`);
+    expect(commits()).to.deep.equal([
+      [5n, ''],
+      [0n, ''],
+    ]);
+    expect(await runCountingGroup(server.address)).to.equal('ran');
   });
 
   describe('in a copy of the store that is older than a reset', () => {

@@ -14,7 +14,7 @@ import { formatJson } from '../output/table.ts';
 
 type Flags = {
   readonly admin: AdminEndpoint;
-  readonly topic: readonly string[];
+  readonly topic?: readonly string[];
   readonly execute?: true;
   readonly json?: true;
 };
@@ -26,8 +26,8 @@ export function addAcceptLossCommand(groups: Command, io: CommandIo): void {
     .addOption(
       listOption(
         '--topic <topic>',
-        'a topic that is lost, or that a planned change will lose (repeatable)',
-      ).makeOptionMandatory(),
+        'a topic that is lost, or that a planned change will lose (repeatable; default: all for which the group is refused)',
+      ),
     )
     .option('--execute', 'accept the loss, which deletes nothing')
     .addOption(
@@ -38,14 +38,18 @@ export function addAcceptLossCommand(groups: Command, io: CommandIo): void {
     .action(async (groupId: string, { admin, topic, execute, json }: Flags) => {
       const path = `/groups/${encodeURIComponent(groupId)}/accept-loss`;
       const body: AcceptLossBody = { topics: topic, execute: execute ?? false };
-      const response = await fetchAdmin<AcceptLossResponse>(admin, path, body);
+      const response = await fetchAdmin<AcceptLossResponse>(admin, path, body, 'group');
       io.out(json ? formatJson(response) : response.losses.map(formatLoss).join(''));
-      io.err(
-        response.executed
-          ? 'Accepted the loss. Nothing was deleted. Start any instances that were stopped or refused.\n'
-          : 'Dry run: nothing was changed. Add --execute to accept the loss, which deletes nothing.\n',
-      );
+      io.err(`${describeOutcome(response)}\n`);
     });
+}
+
+function describeOutcome({ groupId, executed, losses }: AcceptLossResponse): string {
+  if (losses.length === 0)
+    return `Nothing was changed, because group ${escapeLine(JSON.stringify(groupId))} is not refused for a loss. Headgate forgets the refusal of a new version when it restarts, so start that version once more, or name the topics with --topic.`;
+  return executed
+    ? 'Accepted the loss. Nothing was deleted. Start any instances that were stopped or refused.'
+    : 'Dry run: nothing was changed. Add --execute to accept the loss, which deletes nothing.';
 }
 
 function formatLoss({ topic, role, isLost, consequence, expiresAtMs }: LossView): string {

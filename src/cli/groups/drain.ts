@@ -122,7 +122,7 @@ class DrainRun {
     this.#hasContact = true;
     const { status, body } = response;
     if (typeof body === 'object' && body !== null && 'safe' in body) return body as DrainResponse;
-    const error = responseError(admin, status, body, 'admin');
+    const error = responseError(admin, status, body, 'group');
     if (RETRIED_STATUSES.includes(status)) return error;
     throw error;
   }

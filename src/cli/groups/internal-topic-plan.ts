@@ -72,6 +72,14 @@ export function goneTopics(plan: readonly TopicVerdict[]): readonly string[] {
     .map(({ topic }) => topic);
 }
 
+/** Omits the source topics that serve as the changelogs of tables. */
+export function internalChangelogs(group: DescribedGroup): readonly string[] {
+  const sources = new Set(sourceTopics(group));
+  return (group.topology?.subtopologies ?? [])
+    .flatMap(({ stateChangelogTopics }) => stateChangelogTopics.map(({ name }) => name))
+    .filter((name) => !sources.has(name));
+}
+
 async function ownObjection(
   client: AdminClient,
   group: DescribedGroup,

@@ -150,7 +150,7 @@ async function expandSelections(
     const count = counts.get(topic);
     const name = JSON.stringify(topic);
     if (count === undefined)
-      throw new CommandError(`Topic ${name} does not exist or is not accessible`);
+      throw new CommandError(`Topic ${name} does not exist, or the user lacks DESCRIBE on it`);
     for (const partition of partitions ?? Array(count).keys()) {
       if (partition >= count)
         throw new CommandError(

@@ -9,7 +9,7 @@ export function addTokenCommand(groups: Command, io: CommandIo): void {
   groups
     .command('token <group>')
     .description(
-      "derive the token that opens only this group's drain, joined and scaling routes (needs no server)",
+      "derive the token that opens only this group's drain, joined, scaling and accept-loss routes (needs no server)",
     )
     .addOption(adminTokenOption())
     .action((groupId: string, { adminTokenFile }: { readonly adminTokenFile?: string }) => {
