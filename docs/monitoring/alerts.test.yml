@@ -800,12 +800,14 @@ tests:
               summary: Group orders is at risk (unmovableStore)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
-  - name: deleted input, a doubtful update and a failing instance warn, and are not critical
+  - name: deleted input, expiring offsets, a failing instance and a missing right warn, and are not critical
     interval: 1m
     input_series:
       - series: headgate_group_findings{group="orders",kind="deletedRecords",severity="warning"}
         values: 1x60 stale
-      - series: headgate_group_findings{group="orders",kind="doubtfulUpdate",severity="warning"}
+      - series: headgate_group_findings{group="orders",kind="expiringOffsets",severity="warning"}
+        values: 1x60 stale
+      - series: headgate_group_findings{group="orders",kind="missingRight",severity="warning"}
         values: 1x60 stale
       - series: headgate_group_findings{group="orders",kind="failingInstance",severity="warning"}
         values: 1x60 stale
@@ -824,9 +826,13 @@ tests:
             exp_annotations:
               summary: Group orders is at risk (deletedRecords)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
-          - exp_labels: { severity: warning, group: orders, kind: doubtfulUpdate, window: 0m }
+          - exp_labels: { severity: warning, group: orders, kind: expiringOffsets }
             exp_annotations:
-              summary: Group orders is at risk (doubtfulUpdate)
+              summary: Group orders is at risk (expiringOffsets)
+              description: Run "headgate groups describe" to see the topic or tasks, and what to change.
+          - exp_labels: { severity: warning, group: orders, kind: missingRight }
+            exp_annotations:
+              summary: Group orders is at risk (missingRight)
               description: Run "headgate groups describe" to see the topic or tasks, and what to change.
           - exp_labels: { severity: warning, group: orders, kind: failingInstance }
             exp_annotations:

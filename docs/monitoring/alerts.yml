@@ -243,7 +243,7 @@ groups:
 
       - alert: HeadgateApplicationAtRisk
         # These findings report what has already happened, and a restart of Headgate can end them.
-        expr: max by (job, group, kind) (headgate_group_findings{kind=~"deletedRecords|doubtfulUpdate|invalidOffset"})
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"deletedRecords|invalidOffset"})
         labels:
           severity: warning
           window: 0m
@@ -252,7 +252,7 @@ groups:
           description: Run "headgate groups describe" to see the topic or tasks, and what to change.
 
       - alert: HeadgateApplicationAtRisk
-        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|failingInstance|unmovableStore"})
+        expr: max by (job, group, kind) (headgate_group_findings{kind=~"missingOutputTopic|unsafeChangelog|missingRight|expiringOffsets|standbyNotReady|tooFewProcesses|sharedProcessId|blockedMove|failingInstance|unmovableStore"})
         for: 10m
         labels:
           severity: warning

@@ -32,6 +32,7 @@ type Components = Pick<
   readonly settings: EffectiveGroupSettings;
   readonly history: HistoryRecorder;
   readonly internalTopics: InternalTopicMonitor;
+  readonly areConfigsDenied: (topic: string) => boolean;
   readonly shards: ShardRegistry;
   readonly router: Router;
   readonly storage: Storage;
@@ -67,6 +68,8 @@ export async function startAdmin(
     unsafeChangelogs: (groupId) => components.internalTopics.unsafeChangelogs(groupId),
     expiringTables: (groupId) => components.internalTopics.expiringTables(groupId),
     retentionFailure: components.mode.gateway?.retentionFailure,
+    areConfigsDenied: components.areConfigsDenied,
+    isRetentionDenied: components.mode.gateway?.isRetentionDenied,
   });
   shards.watch(observer);
   closers.push(async () => observer.close());

@@ -1,6 +1,7 @@
 /** Compares the configs and replication factors of internal topics with a topology's requests. */
 
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import { putLast } from '../../machines/lib/put-last.ts';
 import type { Subtopology, TopicInfo } from '../../machines/model/topology.ts';
 import { keepsLess } from '../../machines/topology/changelog-demands.ts';
 import {
@@ -26,6 +27,8 @@ export type InternalTopicCheck = {
   readonly error: string | null;
 };
 
+const DENIED_TOPICS_MAX = 10_000;
+
 type SubtopologyTopics = Pick<
   Subtopology,
   'sourceTopics' | 'stateChangelogTopics' | 'repartitionSourceTopics'
@@ -46,6 +49,26 @@ export async function checkInternalTopics(
   } catch (error) {
     return { mismatches: [], error: errorMessage(error) };
   }
+}
+
+/** Wraps a reader, and remembers the topics whose latest read failed for lack of DESCRIBE_CONFIGS. */
+export function trackDenials(reader: TopicConfigReader): {
+  readonly read: TopicConfigReader;
+  readonly isDenied: (topic: string) => boolean;
+} {
+  const denied = new Map<string, true>();
+  return {
+    async read(wanted) {
+      const fetched = await reader(wanted);
+      for (const topic of wanted.keys()) {
+        if (fetched.errors.get(topic) === 'TOPIC_AUTHORIZATION_FAILED')
+          putLast(denied, topic, true, DENIED_TOPICS_MAX);
+        else denied.delete(topic);
+      }
+      return fetched;
+    },
+    isDenied: (topic) => denied.has(topic),
+  };
 }
 
 export function mismatchText(mismatch: ConfigMismatch): string {

@@ -1,6 +1,7 @@
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import type { Clock, Log, ShardWatcher } from '../../actors/ports.ts';
 import { putLast } from '../../machines/lib/put-last.ts';
+import type { Group } from '../../machines/model/group.ts';
 import { configuredClientId } from '../../machines/model/stream-thread.ts';
 import type { LagReader } from '../lag/ports.ts';
 import { printable } from '../lib/escape.ts';
@@ -18,22 +19,35 @@ const LOG_INTERVAL_MS = 10_000;
 const LINES_PER_INTERVAL = 10;
 const GROUPS_MAX = 1_000;
 const ID_LENGTH_MAX = 200;
-/** A refusal can end with a command, after as many as 20 topic names of 249 characters each. */
+/**
+ * A refusal can end with a command, after as many as 20 topic names of 249 characters each. Only the
+ * refusal for a loss can be longer, and the finding `lostTopic` has its remedies in full.
+ */
 const TEXT_LENGTH_MAX = 8_000;
+
+const TOPOLOGY_ERRORS: ReadonlySet<WireErrorName> = new Set([
+  'STREAMS_INVALID_TOPOLOGY',
+  'STREAMS_INVALID_TOPOLOGY_EPOCH',
+  'STREAMS_TOPOLOGY_FENCED',
+] as const);
 
 export type Joiner = {
   readonly groupId: string;
   readonly clientId: string;
   readonly clientHost: string;
+  /** Hashes the join's topology without its epoch. Absent for the other protocols. */
+  readonly topologyDigest?: (() => string) | undefined;
 };
 
 /** A group's latest refused join. Its strings are printable and limited in length. */
-type RefusedJoin = Omit<Joiner, 'groupId'> & {
+type RefusedJoin = Pick<Joiner, 'clientId' | 'clientHost'> & {
   readonly error: WireErrorName;
   readonly text: string;
   /** The number of refusals since the group last had none. */
   readonly count: number;
   readonly atMs: number;
+  /** For a refused topology, its digest and the topology that the group's members ran meanwhile. */
+  readonly topology?: { readonly digest: string; readonly running: Group['topology'] };
 };
 
 /** What has kept an instance out of its group. */
@@ -88,12 +102,23 @@ export class JoinRefusals implements ShardWatcher {
     const clientId = printable(joiner.clientId, ID_LENGTH_MAX);
     const text = printable(reason, TEXT_LENGTH_MAX);
     const [count, atMs] = [(this.#latestJoin(groupId)?.count ?? 0) + 1, clock.nowMs()];
-    const exists = coordinator.view(groupId) !== undefined || isClassicGroup(groupId);
+    const group = coordinator.view(groupId)?.group;
+    const exists = group !== undefined || isClassicGroup(groupId);
+    const digest = exists && TOPOLOGY_ERRORS.has(error) ? joiner.topologyDigest?.() : undefined;
+    const running = group?.members.size ? group.topology : undefined;
     if (exists)
       putLast(
         this.#latest,
         groupId,
-        { clientId, clientHost, error, text, count, atMs },
+        {
+          clientId,
+          clientHost,
+          error,
+          text,
+          count,
+          atMs,
+          ...(digest && { topology: { digest, running } }),
+        },
         GROUPS_MAX,
       );
     const key = `${error} ${groupId.slice(0, ID_LENGTH_MAX)}`;
@@ -119,7 +144,11 @@ export class JoinRefusals implements ShardWatcher {
   joined(joiner: Joiner): void {
     this.#retrying.delete(joiner.groupId.slice(0, ID_LENGTH_MAX));
     const refusal = this.#latestJoin(joiner.groupId);
-    if (refusal === undefined || this.#isRefusedClient(joiner, refusal))
+    if (
+      refusal === undefined ||
+      this.#isRefusedClient(joiner, refusal) ||
+      this.#takesTopology(joiner, refusal)
+    )
       this.#latest.delete(joiner.groupId);
   }
 
@@ -139,6 +168,16 @@ export class JoinRefusals implements ShardWatcher {
     if (states.length === 0) return undefined;
     if (states.every((state) => state === 'Empty')) return 'empty';
     return lag?.total(groupId)?.progress.stalled ? 'stalled' : 'running';
+  }
+
+  /**
+   * Whether this accepted join has brought the refused topology into use, under any epoch and client id.
+   * If the members ran that topology already, only the instance's epoch was wrong, and still may be.
+   */
+  #takesTopology({ groupId, topologyDigest }: Joiner, { topology }: RefusedJoin): boolean {
+    if (topology === undefined) return false;
+    const current = this.#deps.coordinator.view(groupId)?.group.topology;
+    return current !== topology.running && topologyDigest?.() === topology.digest;
   }
 
   /**

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import type { GroupCoordinator } from '../../actors/group-coordinator.ts';
 import { JOIN_EPOCH } from '../../machines/model/ids.ts';
 import { responseBody } from '../gateway/proxy/local-response.ts';
@@ -5,7 +6,7 @@ import { readGroupId, readPrefix } from '../gateway/proxy/request-prefix.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../server/dispatch.ts';
 import type { Stage } from '../server/pipeline.ts';
 import { RequestLimitError } from '../server/request-limits.ts';
-import { apis } from '../wire/apis.ts';
+import { apis, decodeRequest } from '../wire/apis.ts';
 import { errorName, type WireErrorName } from '../wire/errors.ts';
 import type { Reader } from '../wire/reader.ts';
 import type { JoinRefusals } from './join-refusals.ts';
@@ -100,6 +101,14 @@ function readMemberEpoch(reader: Reader): number {
   return reader.i32();
 }
 
+/** The request must be one that a later stage has decoded, and so has checked against the limits. */
+function digestTopology(request: IncomingRequest): string {
+  const { topology } = readPrefix(request, (reader) =>
+    decodeRequest('StreamsGroupHeartbeat', request.apiVersion, reader),
+  );
+  return hash('sha256', JSON.stringify(topology?.subtopologies ?? []));
+}
+
 async function watchJoin(
   api: JoinApi,
   request: IncomingRequest,
@@ -107,7 +116,12 @@ async function watchJoin(
   refusals: Recorder,
 ): Promise<HandlerResult> {
   const { clientId, connection } = request;
-  const joiner = { groupId: readGroupId(request), clientId, clientHost: connection.clientHost };
+  const joiner = {
+    groupId: readGroupId(request),
+    clientId,
+    clientHost: connection.clientHost,
+    topologyDigest: api === 'StreamsGroupHeartbeat' ? () => digestTopology(request) : undefined,
+  };
   let explanation: string | undefined;
   const explainRefusal = (reason: string): void => {
     explanation = reason;

@@ -1,15 +1,18 @@
 import { expect } from 'chai';
 import type { OverviewResponse } from '../../src/admin/api/types.ts';
+import { ClientConnection } from '../../src/client/connection.ts';
 import { ScriptedMember } from '../../src/client/member.ts';
 import { toWire } from '../../src/description/wire-format.ts';
 import type { LagResponse } from '../../src/lag/types.ts';
-import { errorName } from '../../src/wire/errors.ts';
-import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
+import { ERROR_CODES, errorName } from '../../src/wire/errors.ts';
+import { offsetKey, STREAMS_METADATA } from '../support/fake-kafka/committed-offsets.ts';
 import { FakeDeployment, type TestInstance } from '../support/gateway/fake-deployment.ts';
+import { answered } from '../support/gateway/stateful-group.ts';
 import { parseSamples } from '../support/server/metric-samples.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { counting } from '../topology-view/samples.ts';
 
+const BROKER_RESOURCE = 4;
 const COMPACT = { 'cleanup.policy': 'compact' };
 
 /** A subtopology as its input, followed by its changelogs. */
@@ -77,7 +80,8 @@ describe('the diagnosis of state that is lost or at risk', function () {
   }
 
   async function commit(groupId: string, offset: bigint, member?: ScriptedMember): Promise<void> {
-    const partitions = [{ partitionIndex: 0, committedOffset: offset }];
+    const committedMetadata = member ? STREAMS_METADATA : '';
+    const partitions = [{ partitionIndex: 0, committedOffset: offset, committedMetadata }];
     const request = {
       groupId,
       memberId: member?.memberId ?? '',
@@ -99,6 +103,8 @@ describe('the diagnosis of state that is lost or at risk', function () {
     );
   }
 
+  const write = (topic: string) =>
+    deployment.cluster.kafka.partition(topic, 0).commit(Buffer.from('k'), Buffer.from('v'));
   const runCount = (groupId: string) => run(groupId, ['in', `${groupId}-counts-changelog`]);
   const accept = (groupId: string) =>
     instance.coordinator.knownTopics.acceptLoss({
@@ -122,7 +128,7 @@ describe('the diagnosis of state that is lost or at risk', function () {
       severity: 'error',
       text: 'a changelog was deleted with the state in it (lost-counts-changelog)',
       advice:
-        'Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss lost --topic lost-counts-changelog".',
+        'Keep the state directories, which may hold the only copy. If you need that state, save them before the application runs again. To process the input again, reset the application (docs/application-changes.md#resetting-an-application). To continue without what is lost, run "headgate groups accept-loss lost". After a reset, this finding stays until the application starts.',
     };
     const expectLoss = async (verdict: string) => {
       expect((await overview('lost')).verdict).to.equal(verdict);
@@ -154,6 +160,7 @@ describe('the diagnosis of state that is lost or at risk', function () {
     const pipeline = ['read', 'replaced-counts-changelog'] as const;
     const member = await run('replaced', pipeline);
     cluster.group('replaced').offsets.set(offsetKey('read', 0), 2n);
+    cluster.group('replaced').offsetMetadata.set(offsetKey('read', 0), STREAMS_METADATA);
     await loseChangelog('replaced', member);
     await member.leave();
     cluster.setTopic('replaced-counts-changelog', 1);
@@ -165,11 +172,13 @@ describe('the diagnosis of state that is lost or at risk', function () {
     );
   });
 
-  it('ends that finding with a reset, and with an acceptance before the next heartbeat', async () => {
+  it('ends that finding at the start after a reset, and with an acceptance before the next heartbeat', async () => {
     const member = await runCount('reset');
     await loseChangelog('reset', member);
     await member.leave();
     await commit('reset', 0n);
+    expect(await problems('reset')).to.deep.equal(['lostTopic']);
+    await runCount('reset');
     expect(await problems('reset')).to.deep.equal([]);
 
     await loseChangelog('accepted', await runCount('accepted'));
@@ -211,13 +220,15 @@ describe('the diagnosis of state that is lost or at risk', function () {
       `${groupId}-KSTREAM-AGGREGATE-STATE-STORE-${String(index).padStart(10, '0')}-changelog`;
     const [first, second] = [0, 20].map((base) => [1, 2, 3, 4, 5].map((i) => store(base + i)));
     const member = await run(groupId, ['in', ...(first ?? [])], ['right', ...(second ?? [])]);
+    await commit(groupId, 0n, member);
+    for (const name of [...(first ?? []), ...(second ?? [])]) write(name);
     await member.leave();
     const swapped: Pipeline[] = [
       ['right', ...(first ?? []).slice(1), store(9)],
       ['in', ...(second ?? [])],
     ];
     const message = await refusalOf(await memberOf(groupId, swapped));
-    expect(message).to.have.length.above(4_000).and.include(`accept-loss ${groupId} --topic`);
+    expect(message).to.have.length.above(2_000).and.include(`accept-loss ${groupId}"`);
     const [finding] = await findings(groupId);
     expect(finding).to.include({ kind: 'joinRefused', severity: 'warning' });
     expect(finding?.text).to.include(message.slice(0, -1));
@@ -232,9 +243,54 @@ describe('the diagnosis of state that is lost or at risk', function () {
     const versioned = { ...COMPACT, 'min.compaction.lag.ms': '2678400000' };
     await refusalOf(await memberOf('asks', [pipeline], versioned));
     expect((await findings('asks'))[0]?.text).to.match(
-      /kafka-configs.sh .* min.compaction.lag.ms=2678400000.*accept-loss asks --topic asks-table-changelog"$/,
+      /kafka-configs.sh .* min.compaction.lag.ms=2678400000.*accept-loss asks"$/,
     );
     await hasSeries('asks', 'joinRefused', 'warning');
+  });
+
+  it('shows the whole remedy for the loss of many inputs with the longest names', async () => {
+    const inputs = Array.from({ length: 40 }, (_, index) => `${index}-`.padEnd(249, 'i'));
+    for (const input of inputs) {
+      deployment.cluster.setTopic(input, 2);
+      write(input);
+    }
+    const member = await run('many', ...inputs.map((input): Pipeline => [input]));
+    for (const input of inputs) {
+      deployment.cluster.topics.delete(input);
+      deployment.cluster.setTopic(input, 2);
+    }
+    const { advice } = await waitFor('the loss', async () => {
+      await member.acknowledge();
+      return (await findings('many')).find(({ kind }) => kind === 'lostTopic');
+    });
+    expect(advice?.match(/--topic \S+/g)).to.have.members(inputs.map((name) => `--topic ${name}`));
+    expect(advice).to.include('run "headgate groups accept-loss many".');
+  });
+
+  it('ends the finding about a forgotten epoch when another client brings that topology', async () => {
+    await runCount('epoch');
+    const subtopologies = [
+      {
+        subtopologyId: '0',
+        sourceTopics: ['in'],
+        stateChangelogTopics: ['counts', 'sums'].map((store) => ({
+          name: `epoch-${store}-changelog`,
+        })),
+      },
+    ];
+    const join = async (clientId: string, epoch: number) => {
+      const connection = await ClientConnection.open(instance.address, { clientId });
+      const member = new ScriptedMember(connection, {
+        groupId: 'epoch',
+        topology: { epoch, subtopologies },
+      });
+      const { errorCode } = await answered(() => member.join()).finally(() => connection.close());
+      return errorName(errorCode);
+    };
+    expect(await join('forgetful', 0)).to.equal('STREAMS_INVALID_TOPOLOGY_EPOCH');
+    expect(await problems('epoch')).to.include('joinRefused');
+    expect(await join('corrected', 1)).to.equal('NONE');
+    expect(await problems('epoch')).not.to.include('joinRefused');
   });
 
   const EXPIRING = { 'cleanup.policy': 'delete', 'retention.ms': '604800000' };
@@ -268,5 +324,33 @@ describe('the diagnosis of state that is lost or at risk', function () {
       topologyDescription: toWire(description),
     });
     expect((await expiringTable('global')).text).to.match(/^a table is restored from rates,/);
+  });
+
+  it('names the rights that the brokers deny to Headgate, while the group runs', async () => {
+    await instance.stop();
+    const denialOf = (resourceType: number, name: string) => {
+      if (resourceType === BROKER_RESOURCE) return ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED;
+      return name.startsWith('denied-') ? ERROR_CODES.TOPIC_AUTHORIZATION_FAILED : 0;
+    };
+    for (const broker of deployment.cluster.brokers)
+      broker.on('DescribeConfigs', async (body) => {
+        const { results = [] } = await deployment.cluster.kafka.handle('DescribeConfigs', body);
+        return {
+          results: body.resources.map(({ resourceType, resourceName }, index) => ({
+            ...results[index],
+            errorCode: denialOf(resourceType, resourceName),
+          })),
+        };
+      });
+    instance = await deployment.start();
+    await deployment.balanced();
+    await Promise.all([runCount('denied'), run('stateless', ['in'])]);
+    await waitFor('both rights', async () =>
+      (await findings('denied')).some(({ text }) =>
+        /lacks DESCRIBE_CONFIGS on denied-counts-changelog, .* and on the cluster/.test(text),
+      ),
+    );
+    await hasSeries('denied', 'missingRight', 'warning');
+    expect(await problems('stateless')).to.deep.equal([]);
   });
 });

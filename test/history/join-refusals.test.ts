@@ -15,15 +15,16 @@ function setUp() {
   const time = { ms: 0 };
   const log = new RecordingLogger();
   const members = new Map();
+  const group = { members, topology: {} };
   const refusals = new JoinRefusals({
     coordinator: {
-      view: (id) => (id.startsWith('g') ? ({ group: { members } } as never) : undefined),
+      view: (id) => (id.startsWith('g') ? ({ group } as never) : undefined),
     },
     isClassicGroup: (id) => id === 'classic',
     clock: { nowMs: () => time.ms, monotonicMs: () => time.ms },
     log,
   });
-  return { time, log, members, refusals };
+  return { time, log, members, group, refusals };
 }
 
 describe('JoinRefusals', () => {
@@ -64,6 +65,26 @@ describe('JoinRefusals', () => {
     expect(refusals.latest('g')?.count).to.equal(1);
     refusals.joined(joiner());
     expect(refusals.latest('g')).to.equal(undefined);
+  });
+
+  it('forgets a refused topology when the group takes it, under any client.id', () => {
+    const { members, group, refusals } = setUp();
+    const running = (clientId: string, digest: string) =>
+      joiner({ clientId, topologyDigest: () => digest });
+    members.set('m', joiner());
+    refusals.refused(running('a', 'new'), 'STREAMS_INVALID_TOPOLOGY_EPOCH', '');
+    // The group has kept its topology, so the refused instance has only the wrong epoch.
+    refusals.joined(running('b', 'new'));
+    group.topology = {};
+    refusals.joined(running('b', 'other'));
+    expect(refusals.latest('g')?.count).to.equal(1);
+    refusals.joined(running('b', 'new'));
+    expect(refusals.latest('g')).to.equal(undefined);
+
+    refusals.refused(running('a', 'new'), 'GROUP_AUTHORIZATION_FAILED', '');
+    group.topology = {};
+    refusals.joined(running('b', 'new'));
+    expect(refusals.latest('g')?.count).to.equal(1);
   });
 
   it('counts a retriable error only once it has lasted without a successful join', () => {

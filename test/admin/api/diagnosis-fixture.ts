@@ -31,7 +31,7 @@ export class ObservedGroup {
   unsafeChangelogs: readonly ConfigMismatch[] = [];
   views!: GroupViews;
   refusals!: JoinRefusals;
-  #observer: GroupObserver | undefined;
+  observer: GroupObserver | undefined;
   #sample: LagSample | undefined;
 
   private constructor(group: RecordedGroup) {
@@ -54,13 +54,13 @@ export class ObservedGroup {
   /** Drops everything that the diagnosis keeps in memory. */
   restart(overrides: Partial<GroupObserverDependencies> = {}): void {
     const { group } = this;
-    this.#observer?.close();
+    this.observer?.close();
     group.recorder = new HistoryRecorder({
       journal: { write: (entry) => group.entries.push(wordEntry(entry)) },
       settings: group.harness.routerOptions.settings,
       log: group.harness.log,
     });
-    this.#observer = new GroupObserver({
+    this.observer = new GroupObserver({
       ...dependenciesOf(group),
       lag: this.lag,
       rejoins: group.recorder.rejoins,
@@ -70,7 +70,7 @@ export class ObservedGroup {
     const { router: coordinator, clock, log } = group.harness;
     this.refusals = new JoinRefusals({ coordinator, isClassicGroup: () => false, clock, log });
     const { refusals } = this;
-    this.views = new GroupViews({ ...dependenciesOf(group), observer: this.#observer, refusals });
+    this.views = new GroupViews({ ...dependenciesOf(group), observer: this.observer, refusals });
   }
 
   /** Sets the latest sample. Each task's progress began 90 s ago. */
@@ -120,7 +120,7 @@ export class ObservedGroup {
   }
 
   get dependencies() {
-    return { ...dependenciesOf(this.group), lag: this.lag, observer: this.#observer };
+    return { ...dependenciesOf(this.group), lag: this.lag, observer: this.observer };
   }
 
   get headline(): string {

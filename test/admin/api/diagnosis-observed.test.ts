@@ -6,6 +6,7 @@ import type { Subtopology } from '../../../machines/model/topology.ts';
 import type { HeartbeatRequest } from '../../../machines/state/commands.ts';
 import { checkOutputTopics } from '../../../src/admin/api/diagnosis/output-topics.ts';
 import { checkTopics } from '../../../src/admin/api/diagnosis/topic-findings.ts';
+import { GroupViews } from '../../../src/admin/api/views/groups.ts';
 import type { AdminDependencies } from '../../../src/admin/dependencies.ts';
 import { parseRequest, requireGroup } from '../../../src/admin/route.ts';
 import { scalingRoutes } from '../../../src/admin/scaling-routes.ts';
@@ -531,6 +532,33 @@ describe('diagnosis of topics', () => {
     expect(observed.findings).to.deep.equal(expected);
     await observed.group.stop(1);
     expect(observed.findings).to.deep.equal(expected);
+    expect(observed.headline).to.match(
+      /^\[warning\] Empty: the group has no members; .* ago\. Also, the changelog a can lose state/,
+    );
+  });
+
+  it('names each right that Headgate lacks while a group runs, but not in the profile kafka', async () => {
+    const observed = await ObservedGroup.start([{}]);
+    const areConfigsDenied = (topic: string) => topic === 'app-store-changelog';
+    const isRetentionDenied = () => true;
+    const lacks = 'warning missingRight: Headgate lacks DESCRIBE_CONFIGS';
+    const onTopic =
+      'on app-store-changelog, so it cannot notice a changelog whose configs lose state';
+    const onCluster =
+      "on the cluster, so it must guess how soon the brokers expire the group's offsets after a stop";
+    for (const [denials, expected] of [
+      [{ areConfigsDenied: (topic: string) => topic === 'in' }, []],
+      [{ areConfigsDenied }, [`${lacks} ${onTopic}`]],
+      [{ isRetentionDenied }, [`${lacks} ${onCluster}`]],
+      [{ areConfigsDenied, isRetentionDenied }, [`${lacks} ${onTopic}, and ${onCluster}`]],
+    ] as const) {
+      observed.restart(denials);
+      expect(observed.findings).to.deep.equal(expected);
+    }
+    const dependencies = dependenciesOf(observed.group);
+    const behaviour = { ...dependencies.behaviour, guardsState: false };
+    observed.views = new GroupViews({ ...dependencies, behaviour, observer: observed.observer });
+    expect(observed.findings).to.deep.equal([]);
   });
 
   it('prints the repair of a changelog whose compaction removes the history of a versioned store', async () => {

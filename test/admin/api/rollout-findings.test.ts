@@ -131,21 +131,4 @@ describe('the diagnosis of a rollout', () => {
     group.harness.topics.set('app-r-repartition', 0);
     expect(textsOf(group)).to.deep.equal([]);
   });
-
-  it('warns about a doubtful update for an hour, even once it is complete', async () => {
-    const renamed = { stateChangelogTopics: [topicInfo('app-renamed-changelog')] };
-    const group = await rollout(version(0), version(1, renamed));
-    await group.stop(1);
-    await group.run(4);
-    const textsAfter = (ms: number) => {
-      const { clock } = group.harness;
-      const later = Object.assign(Object.create(clock), { nowMs: () => clock.nowMs() + ms });
-      const views = new GroupViews({ ...dependenciesOf(group), clock: later });
-      return textsOf(group, views).filter((text) => text.includes('doubtfulUpdate'));
-    };
-    expect(textsAfter(3_540_000)).to.deep.equal([
-      'warning doubtfulUpdate: the update to topology epoch 1, 59 min ago, may lose state: it drops app-store-changelog and adds app-renamed-changelog. If a store was renamed, it starts empty',
-    ]);
-    expect(textsAfter(3_590_000)).to.deep.equal([]);
-  });
 });

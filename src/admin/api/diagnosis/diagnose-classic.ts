@@ -16,6 +16,7 @@ import {
   hasWaitingRecords,
   requestedShutdown,
   stoppedFindings,
+  stoppedText,
 } from './stop-cause.ts';
 import { classicOwnership, judgeTasks, tasksOfNote } from './task-verdicts.ts';
 import { mispartitionedTopics, missingSources, missingTopics } from './topic-findings.ts';
@@ -82,7 +83,8 @@ export function* diagnoseClassic(
     group === undefined
       ? { severity: 'info', text: 'its members and tasks are unknown' }
       : { severity: 'ok', text: members.length === 0 ? stop.text : running };
-  const { text } = findings[0] ?? usual;
+  const isStopped = group !== undefined && members.length === 0;
+  const text = isStopped ? stoppedText(stop, findings[0]) : (findings[0] ?? usual).text;
   const severity = worstSeverity(findings) ?? usual.severity;
   return { severity, headline: `${state}: ${text}.`, findings };
 }

@@ -18,6 +18,7 @@ import {
   expiringOffsets,
   expiringTables,
   missingOutputs,
+  missingRight,
   missingStandbys,
   repeatedRejoin,
   unsafeChangelogs,
@@ -33,6 +34,7 @@ import {
   hasWaitingRecords,
   requestedShutdown,
   stoppedFindings,
+  stoppedText,
   streamsStop,
 } from './stop-cause.ts';
 import { unknownMovableStore, unmovableStore } from './store-findings.ts';
@@ -71,10 +73,10 @@ export function* diagnose(input: DiagnosisInput, names?: MemberNames): Work<Diag
   const severity = worstSeverity(findings) ?? 'ok';
   const text =
     findings[0]?.text ?? runningText(group.members.size, group.targetTaskCount, observed?.lag);
-  // Only a problem or the cause of the stop displaces the news that a group has no members.
+  // The headline of an empty group states only a problem or the cause of the stop.
   const isNews =
     severity === 'warning' || severity === 'error' || findings[0]?.kind === 'missingTopics';
-  const news = isEmpty && !isNews ? streamsStop(context).text : text;
+  const news = isEmpty ? stoppedText(streamsStop(context), isNews ? findings[0] : undefined) : text;
   return { severity, headline: `${group.state}: ${news.replace(/\.$/, '')}.`, findings };
 }
 
@@ -136,6 +138,7 @@ function* runningFindings(
     refusedJoin(context.refusal, nowMs),
     observed && unsafeChangelogs(observed),
     observed && expiringTables(observed),
+    missingRight(context),
     yield* warmupFinding(context),
     ...placementFindings(context),
     observed && missingStandbys(context, observed),

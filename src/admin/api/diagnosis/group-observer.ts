@@ -76,6 +76,10 @@ export type Observations = {
   readonly unsafeChangelogs: readonly ConfigMismatch[];
   readonly expiringTables?: readonly ExpiringTable[] | undefined;
   readonly retentionFailure?: string | undefined;
+  /** Whether Headgate lacks DESCRIBE_CONFIGS on a topic. */
+  readonly areConfigsDenied?: ((topic: string) => boolean) | undefined;
+  /** Whether Headgate lacks DESCRIBE_CONFIGS on the cluster. */
+  readonly isRetentionDenied?: boolean | undefined;
   readonly load: LoadCheck | undefined;
 };
 
@@ -114,6 +118,8 @@ export type GroupObserverDependencies = Pick<
   readonly unsafeChangelogs: (groupId: string) => readonly ConfigMismatch[];
   readonly expiringTables?: ((groupId: string) => readonly ExpiringTable[]) | undefined;
   readonly retentionFailure?: ((groupId: string) => string | undefined) | undefined;
+  readonly areConfigsDenied?: Observations['areConfigsDenied'];
+  readonly isRetentionDenied?: (() => boolean) | undefined;
 };
 
 /**
@@ -175,6 +181,8 @@ export class GroupObserver {
       unsafeChangelogs: unsafeChangelogs(groupId),
       expiringTables: this.#deps.expiringTables?.(groupId),
       retentionFailure: isReplaced ? undefined : this.#deps.retentionFailure?.(groupId),
+      areConfigsDenied: this.#deps.areConfigsDenied,
+      isRetentionDenied: this.#deps.isRetentionDenied?.(),
       load: tracked.load,
     };
   }

@@ -3,6 +3,7 @@
 import { truncateList } from '../../../../machines/lib/truncate-list.ts';
 import { formatTaskKeys } from '../../../../machines/model/task-list.ts';
 import { repairCommand } from '../../../../machines/topology/changelog-demands.ts';
+import { namesOf } from '../../../../machines/topology/topic-uses.ts';
 import { REPLICATION_FACTOR } from '../../../client/fetch-topic-configs.ts';
 import { REJOIN_ADVICE } from '../../../history/rejoin-tracker.ts';
 import { formatCount } from '../../../lib/format.ts';
@@ -87,6 +88,30 @@ export function expiringOffsets({ retentionFailure: failure }: Observations): Dr
     severity: 'warning',
     text: `the offsets can expire while the changelogs keep the state, because Headgate cannot rejoin the group on the brokers: ${failure}`,
     advice: `The brokers delete the offsets after offsets.retention.minutes (seven days by default), and a later start repeats or skips input. If the stop may last that long, ${EXPORT_ADVICE}`,
+  };
+}
+
+/** Reports the rights without which Headgate cannot protect a group's state. Only a gateway is denied any. */
+export function missingRight({ group, behaviour, observed }: Context): Draft | undefined {
+  if (!behaviour.guardsState || group.topology === undefined) return undefined;
+  // This includes the inputs from which tables are restored.
+  const denied = group.topology.subtopologies
+    .flatMap(({ stateChangelogTopics }) => stateChangelogTopics.map(({ name }) => name))
+    .filter((name) => observed?.areConfigsDenied?.(name));
+  const lacks = [
+    denied.length > 0 &&
+      `on ${truncateList(denied)}, so it cannot notice a changelog whose configs lose state`,
+    observed?.isRetentionDenied &&
+      namesOf(group.topology, 'changelog').size > 0 &&
+      "on the cluster, so it must guess how soon the brokers expire the group's offsets after a stop",
+  ].filter((text) => typeof text === 'string');
+  if (lacks.length === 0) return undefined;
+  return {
+    kind: 'missingRight',
+    severity: 'warning',
+    text: `Headgate lacks DESCRIBE_CONFIGS ${lacks.join(', and ')}`,
+    advice:
+      "Grant that right to Headgate's own user (docs/security.md#headgates-acls). The finding then ends within a minute or two.",
   };
 }
 

@@ -7,8 +7,10 @@ import type { ObservedGroup } from '../../../history/classic/observed-group.ts';
 import type { LagSample } from '../../../lag/types.ts';
 import { printable } from '../../../lib/escape.ts';
 import { hostAddress } from '../../../lib/format.ts';
+import type { Finding } from '../types.ts';
 import { failingRecordAdvice } from './failing-record.ts';
 import { type Context, type Draft, duration, type Naming } from './finding.ts';
+import { mayCauseStop } from './finding-order.ts';
 import { lagFindings } from './lag-findings.ts';
 import { MOVE_GRACE_MS } from './task-moves.ts';
 import type { ExplainedTask } from './task-verdicts.ts';
@@ -42,7 +44,7 @@ const POLL_ADVICE =
   'Take a thread dump to see why processing is slow, and raise max.poll.interval.ms or lower max.poll.records.';
 export const EXPORT_ADVICE =
   'save them with "headgate groups reset-offsets GROUP --all-topics --to-current --export-undo offsets.csv".';
-const EXPIRY_ADVICE = `The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default), or after a year if Headgate has kept them for a streams group with a changelog. Before then, ${EXPORT_ADVICE}`;
+const EXPIRY_ADVICE = `The brokers expire the offsets of a stopped group after offsets.retention.minutes (seven days by default), unless Headgate keeps them, as it does for a streams group with a changelog. To be safe, ${EXPORT_ADVICE}`;
 
 export function streamsStop({ observed, settings, nowMs }: Context): Stop {
   const departure = observed?.departure;
@@ -78,6 +80,13 @@ export function classicStop(group: ObservedGroup | undefined, nowMs: number): St
       ? `The process may still be running. ${POLL_ADVICE}`
       : undefined,
   };
+}
+
+/** Words an empty group's headline. After the verdict Stopped, any finding would read as the cause. */
+export function stoppedText(stop: Stop, first: Finding | undefined): string {
+  if (first === undefined) return stop.text;
+  const leads = first.kind === 'emptyGroup' || mayCauseStop(first);
+  return leads ? first.text : `${stop.text}. Also, ${first.text}`;
 }
 
 /** An application that something has ended leaves records behind. Transaction markers are no work. */

@@ -23,7 +23,9 @@ export type TopicCheck = {
 export function lostTopic({ group, behaviour }: DiagnosisInput): Draft | undefined {
   const loss = describeMarkedLoss(group, behaviour);
   if (loss === undefined) return undefined;
-  return { kind: 'lostTopic', severity: 'error', text: toClause(loss.cause), advice: loss.remedy };
+  // Only a join reads the commits that show a reset.
+  const advice = `${loss.remedy} After a reset, this finding stays until the application starts.`;
+  return { kind: 'lostTopic', severity: 'error', text: toClause(loss.cause), advice };
 }
 
 export function missingTopics(text: string): Draft {
