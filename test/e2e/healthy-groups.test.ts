@@ -73,9 +73,9 @@ describe('a healthy group', () => {
     });
   }
 
-  /** What Kafka's reset tool does on the brokers. The offset 0 would show a reset all by itself. */
+  /** What Kafka's reset tool does on the brokers. */
   function resetOnBrokers(logStart = 2n): void {
-    group.commitOnBrokers(logStart);
+    group.commitOnBrokers(logStart, INPUT, '');
     group.deleteTopics(CHANGELOG, REPARTITION);
   }
 
@@ -151,18 +151,28 @@ describe('a healthy group', () => {
     expect(member.memberEpoch).to.equal(memberEpoch);
   }).timeout(40_000);
 
-  for (const place of ['on the brokers', 'through Headgate']) {
-    it(`waits after a reset ${place} while one broker still reports the deleted changelog`, async () => {
+  for (const isKnown of [true, false]) {
+    const event = isKnown
+      ? 'a reset while one broker still reports'
+      : 'a migration while one broker lacks';
+    it(`waits after ${event} its changelog`, async () => {
       await open();
-      await group.runAndClose();
-      const partitions = PARTITIONS.map((partitionIndex) => ({ partitionIndex }));
-      const deleted = { name: CHANGELOG, topicId: idOf(CHANGELOG), partitions };
-      group.reportTopics((topic, nodeId) =>
-        nodeId === 1 && topic.name === CHANGELOG ? deleted : topic,
-      );
-      if (place === 'on the brokers') group.commitOnBrokers(2n);
-      else await group.instance.coordinator.knownTopics.recordReset(group.groupId);
-      group.deleteTopics(CHANGELOG);
+      let report: object = MISSING;
+      if (isKnown) {
+        await group.runAndClose();
+        const partitions = PARTITIONS.map((partitionIndex) => ({ partitionIndex }));
+        report = { topicId: idOf(CHANGELOG), partitions };
+      } else {
+        group.cluster.setTopic(CHANGELOG, PARTITIONS.length);
+        group.commitOnBrokers(7n);
+      }
+      let staleId = isKnown ? 1 : undefined;
+      group.reportTopics((topic, nodeId) => {
+        if (topic.name !== CHANGELOG) return topic;
+        staleId ??= nodeId;
+        return nodeId === staleId ? { name: CHANGELOG, ...report } : topic;
+      });
+      if (isKnown) resetOnBrokers();
       const member = group.member();
       expect(await member.join()).to.include({
         errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
@@ -401,8 +411,6 @@ describe('a healthy group', () => {
         await sendLastHeartbeat(await runThroughRestart());
         evictPlaceholder();
         resetOnBrokers();
-        // An eviction counts for one session timeout, which must cover a late expiry on a busy machine.
-        await setSessionTimeout(8_000);
         await group.kill();
         if (isExpired) await waitFor('an empty group', () => group.stored?.state === 'Empty');
         await group.start();
@@ -465,8 +473,7 @@ describe('a healthy group', () => {
 
     it('starts under the default profile, although the reset changed no offset', async () => {
       await group.replaceHeadgate(undefined, KAFKA_PROFILE);
-      await group.instance.coordinator.knownTopics.recordReset(group.groupId);
-      await group.replaceHeadgate(() => group.deleteTopics(CHANGELOG));
+      await group.replaceHeadgate(() => resetOnBrokers(7n));
       await group.start();
       expectPresentIds();
     });
@@ -592,6 +599,27 @@ describe('a healthy group', () => {
       });
     }
   });
+
+  for (const isWritten of [false, true]) {
+    it(`runs on if its unwritten input is created again${isWritten ? ', and gets a record at once' : ''}`, async () => {
+      await open();
+      const createInput = () => group.cluster.kafka.createTopic(INPUT, PARTITIONS.length);
+      createInput();
+      const member = await group.start();
+      const measurements = () =>
+        group.cluster.brokers
+          .flatMap((broker) => broker.requests('ListOffsets'))
+          .filter(({ topics }) => topics.some(({ name }) => name === INPUT)).length;
+      await waitFor('two measurements of the input', () => measurements() >= 2);
+      createInput();
+      if (isWritten) group.writeRecord(INPUT);
+      await waitFor('the new id', async () => {
+        await runs(member);
+        return storedIds()?.includes(idOf(INPUT) ?? '');
+      });
+      await runs(member);
+    });
+  }
 
   it('lets a static member return whose input was created again during its restart', async () => {
     await open();

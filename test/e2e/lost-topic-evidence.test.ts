@@ -3,7 +3,6 @@
 import { expect } from 'chai';
 import { expectAccepted, type MemberTopology } from '../../src/client/member.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
-import { offsetKey } from '../support/fake-kafka/committed-offsets.ts';
 import { FakeSecurity, SASL_GATEWAY_SETTINGS } from '../support/fake-kafka/fake-security.ts';
 import { FakeDeployment } from '../support/gateway/fake-deployment.ts';
 import {
@@ -19,6 +18,7 @@ import {
   stopIn,
 } from '../support/gateway/stateful-group.ts';
 import { ScriptedGroup } from '../support/migration/scripted-group.ts';
+import { PARTITIONS } from '../support/migration/scripted-members.ts';
 import { plainLogin } from '../support/security/plain-login.ts';
 import { joinRequest } from '../support/security/sample-requests.ts';
 import { WireClient } from '../support/server/wire-client.ts';
@@ -35,17 +35,12 @@ describe('the evidence of a lost topic', () => {
       group = await StatefulGroup.open(QUICK);
     });
 
-    async function commit(name: string, committedOffset: bigint): Promise<number | undefined> {
-      const { topics } = await group.connection.request(
-        'OffsetCommit',
-        {
-          groupId: group.groupId,
-          generationIdOrMemberEpoch: -1,
-          topics: [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }],
-        },
-        { version: 9 },
-      );
-      return topics[0]?.partitions[0]?.errorCode;
+    /** Commits through Headgate, as a tool does. */
+    async function commit(committedOffset: bigint, indexes: readonly number[]): Promise<void> {
+      const partitions = indexes.map((partitionIndex) => ({ partitionIndex, committedOffset }));
+      const request = { groupId: group.groupId, topics: [{ name: INPUT, partitions }] };
+      const { topics } = await group.connection.request('OffsetCommit', request, { version: 9 });
+      for (const result of topics[0]?.partitions ?? expect.fail()) expectAccepted(result, 'commit');
     }
 
     it('includes the offsets of its stop, also after a restart of Headgate', async () => {
@@ -53,39 +48,70 @@ describe('the evidence of a lost topic', () => {
       await group.replaceHeadgate(() => group.deleteTopics(CHANGELOG));
       expect(await group.refusal()).to.include(LOST);
       expect(group.cluster.topics.has(CHANGELOG)).to.equal(false);
-      group.commitOnBrokers(6n);
+      group.commitOnBrokers(6n, INPUT, '');
       await group.start();
     });
 
-    it('remains while one partition has an offset above 0', async () => {
-      const member = await group.start();
-      group.commitOnBrokers(0n);
-      group.cluster.group(group.groupId).offsets.set(offsetKey(INPUT, 1), 1n);
-      await member.leave();
-      await group.stopIsStored();
+    it('remains after a skip, and ends with a reset that changes no offset', async () => {
+      await group.runAndClose();
+      await commit(8n, [0]);
       group.deleteTopics(CHANGELOG);
       expect(await group.refusal()).to.include(LOST);
-    });
-
-    it('ends with a commit through Headgate that changes no offset', async () => {
-      await group.runAndClose();
-      group.deleteTopics(CHANGELOG);
-      expect(await commit('unknown', 7n)).to.equal(ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION);
-      expect(await group.refusal(), 'after a rejected commit').to.include(LOST);
-      expect(await commit(INPUT, 7n)).to.equal(ERROR_CODES.NONE);
+      await commit(7n, PARTITIONS);
       await group.start();
     });
 
-    it('ends with an OffsetDelete through Headgate that finds no offset', async () => {
-      group.cluster.setTopic('other', 1);
+    it('ends with the deletion of its offsets', async () => {
       await group.runAndClose();
       group.deleteTopics(CHANGELOG);
       expect(await group.refusal()).to.include(LOST);
-      const topics = [{ name: 'other', partitions: [{ partitionIndex: 0 }] }];
-      const { groupId, connection } = group;
-      expectAccepted(await connection.request('OffsetDelete', { groupId, topics }), 'deletion');
+      const partitions = PARTITIONS.map((partitionIndex) => ({ partitionIndex }));
+      const request = { groupId: group.groupId, topics: [{ name: INPUT, partitions }] };
+      expectAccepted(await group.connection.request('OffsetDelete', request), 'deletion');
       await group.start();
     });
+
+    it('ends with commits whose metadata cannot be read', async () => {
+      await group.runAndClose();
+      group.deleteTopics(CHANGELOG);
+      group.commitOnBrokers(7n, INPUT, '{"set by":"a script"}');
+      await group.start();
+    });
+
+    it('refuses a group that Headgate does not know, stores nothing, and lets a tool reset it at once', async () => {
+      group.commitOnBrokers(7n);
+      expect(await group.refusal()).to.include('--all-topics --to-current --execute');
+      // Without the refusal, the placeholder would wait 10 s for the member.
+      const hasLeft = () => group.cluster.group(group.groupId).state === 'Empty';
+      await waitFor('the placeholder to leave', hasLeft, { timeoutMs: 5_000 });
+      expect([group.stored, group.cluster.topics.has(CHANGELOG)]).to.deep.equal([undefined, false]);
+      await commit(7n, PARTITIONS);
+      await group.start();
+    });
+
+    for (const isEmpty of [true, false]) {
+      it(`${isEmpty ? 'admits' : 'refuses'} a renamed store ${isEmpty ? 'without' : 'with'} a record, once it can read the end offsets`, async () => {
+        await group.runAndClose();
+        if (isEmpty) group.cluster.kafka.partition(CHANGELOG, 0).truncate(0n);
+        const errorCode = ERROR_CODES.KAFKA_STORAGE_ERROR;
+        for (const broker of group.cluster.brokers) {
+          broker.on('ListOffsets', ({ topics }) => ({
+            topics: topics.map(({ name, partitions }) => ({
+              name,
+              partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+            })),
+          }));
+        }
+        const renamed = counting({ stateChangelogTopics: [{ name: 'renamed-changelog' }] });
+        expect(await group.member(renamed).join()).to.include({
+          errorCode: ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+          errorMessage: "Cannot read the end offsets of the group's topics",
+        });
+        group.cluster.restoreHandlers();
+        if (isEmpty) await group.start(renamed);
+        else expect(await group.refusal(renamed)).to.include(`drops the store of ${CHANGELOG}`);
+      });
+    }
 
     for (const isRead of [true, false]) {
       it(`${isRead ? 'omits a repartition topic without' : 'includes a repartition topic with'} an unread record`, async () => {
@@ -181,7 +207,7 @@ describe('a version that asks more of its changelog', () => {
     await group.start(VERSIONED);
   });
 
-  it('starts with a warning if Headgate may not read the config', async () => {
+  it('starts if Headgate may not read the config', async () => {
     for (const broker of group.cluster.brokers) {
       broker.on('DescribeConfigs', ({ resources }) => ({
         results: resources.map(({ resourceType, resourceName }) => ({
@@ -192,10 +218,9 @@ describe('a version that asks more of its changelog', () => {
       }));
     }
     await group.start(VERSIONED);
-    const warnings = group.deployment.log.lines.filter(
-      ({ text }) => text === 'Topology update may lose state',
-    );
-    expect(JSON.stringify(warnings)).to.include("cannot read that topic's configs");
+    expect(
+      group.stored?.topology?.subtopologies[0]?.stateChangelogTopics[0]?.topicConfigs,
+    ).to.deep.equal([{ key: LAG, value: MONTH_MS }]);
   });
 });
 
@@ -209,6 +234,7 @@ describe('the refusal of a version whose generated names have shifted', () => {
     deployment = await FakeDeployment.open({ ...QUICK, ...SASL_GATEWAY_SETTINGS, store: 'memory' });
     const security = new FakeSecurity(deployment.cluster);
     deployment.cluster.setTopic(changelog(1), 2);
+    deployment.cluster.kafka.partition(changelog(1), 0).put(Buffer.from('k'), Buffer.from('v'));
     const { address } = await deployment.start({ 'admin.port': 'off' });
     const heartbeat = async (user: string, index: number, memberEpoch = 0, input = INPUT) => {
       const client = await plainLogin(await WireClient.connect(address.port), user);

@@ -22,7 +22,10 @@ describe('BrokerRetention', () => {
       const result =
         value === 'denied'
           ? { errorCode: ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED, configs: [] }
-          : { errorCode: ERROR_CODES.NONE, configs: [{ name: 'offsets.retention.minutes', value }] };
+          : {
+              errorCode: ERROR_CODES.NONE,
+              configs: [{ name: 'offsets.retention.minutes', value }],
+            };
       return { request: async () => ({ results: [result] }) };
     }
     const deps = { pool: { node }, clusterMap: { aliveIds: [0, 1, 2] }, clock };
@@ -53,7 +56,10 @@ describe('BrokerRetention', () => {
 
   it('reports a missing right while it lasts, and keeps the last retention', async () => {
     await refresh(0, '5', '5', '5');
-    expect(await refresh(MINUTE_MS, 'denied', 'denied', 'down')).to.deep.equal([5 * MINUTE_MS, true]);
+    expect(await refresh(MINUTE_MS, 'denied', 'denied', 'down')).to.deep.equal([
+      5 * MINUTE_MS,
+      true,
+    ]);
     expect(await refresh(MINUTE_MS, '5', '5', '5')).to.deep.equal([5 * MINUTE_MS, false]);
   });
 });

@@ -80,7 +80,10 @@ describe('UnwrittenInputs', () => {
   it('keeps the verdict through a deletion, and the records of a new topic whose id is not seen yet', async () => {
     await measure(0, 0);
     isDisputed = async () => true;
-    expect([await measure(UNAVAILABLE, UNAVAILABLE), await measure(5, 0)]).to.deep.equal([true, true]);
+    expect([await measure(UNAVAILABLE, UNAVAILABLE), await measure(5, 0)]).to.deep.equal([
+      true,
+      true,
+    ]);
     isDisputed = async () => {
       group.create('in');
       return false;

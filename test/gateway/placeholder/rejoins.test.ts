@@ -66,7 +66,12 @@ describe('Rejoins', () => {
 
   function commit(offset: bigint, metadata: string, partitions = [0, 1], groupId = 'g'): void {
     for (const partition of partitions)
-      kafka.coordinator.offsets.commit({ groupId, key: offsetKey('in', partition), offset, metadata });
+      kafka.coordinator.offsets.commit({
+        groupId,
+        key: offsetKey('in', partition),
+        offset,
+        metadata,
+      });
   }
 
   /** Stores a group that has just stopped at offset 7. */
@@ -143,7 +148,10 @@ describe('Rejoins', () => {
     for (let round = 0; round < 2; round++) {
       expect(await sweepAfter(INTERVAL_MS - 1)).to.deep.equal([]);
       expect(await sweepAfter(1)).to.deep.equal(REJOIN);
-      expect([onBrokers().state, stored().knownTopics.rejoinedAtMs]).to.deep.equal(['Empty', clock.nowMs()]);
+      expect([onBrokers().state, stored().knownTopics.rejoinedAtMs]).to.deep.equal([
+        'Empty',
+        clock.nowMs(),
+      ]);
     }
   });
 
@@ -189,7 +197,8 @@ describe('Rejoins', () => {
       isOwner = false;
     },
     'that gets a member just before the join': () => {
-      onRequest = (name) => name === 'OffsetFetch' && onBrokers().setMember({ memberId: 'classic' });
+      onRequest = (name) =>
+        name === 'OffsetFetch' && onBrokers().setMember({ memberId: 'classic' });
     },
     'that is deleted just before the join': () => {
       onRequest = (name) => name === 'OffsetFetch' && kafka.coordinator.groups.delete('g');
@@ -232,7 +241,10 @@ describe('Rejoins', () => {
     failRequests('JoinGroup');
     const failures: unknown[] = [];
     for (const delayMs of [INTERVAL_MS, 1_000, 2_000, 4_000]) {
-      expect([await sweepAfter(delayMs - 1), await sweepAfter(1)]).to.deep.equal([[], ['JoinGroup']]);
+      expect([await sweepAfter(delayMs - 1), await sweepAfter(1)]).to.deep.equal([
+        [],
+        ['JoinGroup'],
+      ]);
       failures.push(rejoins.failure('g'));
     }
     const reason = 'The request was lost';
@@ -265,7 +277,9 @@ describe('Rejoins', () => {
     const { offsets } = kafka.coordinator;
     const producerId = offsets.beginTransaction();
     offsets.commit({ groupId: 'g', key: offsetKey('in', 0), offset: 9n }, producerId);
-    expect(offsets.fetch('g', offsetKey('in', 0), true).errorCode).to.equal(ERROR_CODES.UNSTABLE_OFFSET_COMMIT);
+    expect(offsets.fetch('g', offsetKey('in', 0), true).errorCode).to.equal(
+      ERROR_CODES.UNSTABLE_OFFSET_COMMIT,
+    );
     expect(await sweepAfter(INTERVAL_MS)).to.deep.equal([]);
     offsets.endTransaction(producerId, 'aborted');
     expect(await sweepAfter(1_000)).to.deep.equal(REJOIN);
