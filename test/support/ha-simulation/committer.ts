@@ -1,5 +1,6 @@
 import type { RequestInput } from '../../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { STREAMS_METADATA } from '../fake-kafka/committed-offsets.ts';
 import { TRANSACTION_TIMEOUT_MS } from './parameters.ts';
 import { SimulatedClient } from './simulated-client.ts';
 import type { StreamThread, Task } from './stream-thread.ts';
@@ -126,14 +127,13 @@ export class Committer {
 
   #request(partitionIndex: number, committedOffset: bigint) {
     const { groupId, memberId, memberEpoch, groupInstanceId } = this.#thread;
+    const partitions = [{ partitionIndex, committedOffset, committedMetadata: STREAMS_METADATA }];
     return {
       groupId,
       memberId,
       groupInstanceId,
       generationIdOrMemberEpoch: memberEpoch,
-      topics: [
-        { name: this.#world.inputOf(groupId), partitions: [{ partitionIndex, committedOffset }] },
-      ],
+      topics: [{ name: this.#world.inputOf(groupId), partitions }],
     };
   }
 }

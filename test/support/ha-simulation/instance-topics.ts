@@ -3,20 +3,28 @@ import { toCreateOutcomes, toWireTopics } from '../../../src/cluster/create-topi
 import { TopicCreator } from '../../../src/cluster/topic-creator.ts';
 import type { TopicSnapshot } from '../../../src/cluster/topic-metadata-cache.ts';
 import { UpstreamTopics } from '../../../src/cluster/upstream-topics.ts';
+import { Rejoins } from '../../../src/gateway/placeholder/rejoins.ts';
 import { StateEvidence } from '../../../src/gateway/state-evidence.ts';
+import { UnwrittenInputs } from '../../../src/gateway/unwritten-inputs.ts';
+import type { OffsetSource } from '../../../src/lag/ports.ts';
 import { TopicReports } from './loss-checker.ts';
 import { METADATA_POLL_MS, REQUEST_TIMEOUT_MS, TOPIC_ROLES, topicName } from './parameters.ts';
 import type { SimulatedInstance } from './simulated-instance.ts';
 import { BROKERS, type SimulatedTopics } from './simulated-topics.ts';
 import type { World } from './world.ts';
 
+/** Makes the placeholder of a stopped group rejoin every second. No offset expires. */
+const OFFSETS_RETENTION_MS = 4_000;
+
 const notSimulated = (): Promise<never> => Promise.reject(new Error('Not simulated'));
 
-/** The real components with which an instance reads and creates topics, and reads a group's offsets. */
+/** The real components with which an instance reads and creates topics, and reads and keeps a group's offsets. */
 export class InstanceTopics {
   readonly metadata: UpstreamTopics;
   readonly creator: TopicCreator;
   readonly evidence: StateEvidence;
+  readonly rejoins: Rejoins;
+  readonly unwrittenInputs: UnwrittenInputs;
   readonly #reports = new Map<string, TopicReports>();
 
   constructor(world: World, cluster: SimulatedTopics, instance: SimulatedInstance) {
@@ -54,22 +62,30 @@ export class InstanceTopics {
       clock,
       log,
     });
+    const hasRecord = (topic: string) =>
+      !topic.endsWith('repartition') || cluster.unread.has(topic);
+    const offsetSource: Pick<OffsetSource, 'logOffsets' | 'findRecord'> = {
+      logOffsets: (position, topic, partitions) =>
+        link
+          .exchange('ListOffsets', {}, async () =>
+            partitions.map(() => (position === 'end' && hasRecord(topic) ? 1 : 0)),
+          )
+          .catch(({ message }: Error) => partitions.map(() => ({ reason: message }))),
+      findRecord: async (_topic, _partition, offset) => ({ isRecord: true, offset }),
+    };
+    const behaviour = resolveBehaviour('kip');
+    const shared = { coordinator, topics: this.metadata, offsetSource, behaviour, clock, log };
     this.evidence = new StateEvidence({
-      coordinator,
+      ...shared,
       upstream: { withCoordinator: link.withCoordinator.bind(link), requestAny: notSimulated },
-      topics: this.metadata,
-      placeholders: () => instance.placeholders,
-      settings: { group: () => instance.harness.settings },
-      offsetSource: {
-        logOffsets: (position, topic, partitions) =>
-          link.exchange('ListOffsets', {}, async () =>
-            partitions.map(() => (position === 'end' && cluster.unread.has(topic) ? 1 : 0)),
-          ),
-        findRecord: async (_topic, _partition, offset) => ({ isRecord: true, offset }),
-      },
-      behaviour: resolveBehaviour('kip'),
-      clock,
-      log,
+    });
+    this.unwrittenInputs = new UnwrittenInputs(shared);
+    this.rejoins = new Rejoins({
+      ...shared,
+      upstream: link,
+      placeholders: instance.placeholders,
+      ownership: instance.groups,
+      brokerRetention: { refresh: async () => {}, retentionMs: OFFSETS_RETENTION_MS },
     });
   }
 

@@ -23,6 +23,8 @@ type Loss = {
   liftedAtMs: number;
   mustStop: boolean;
   isReported?: boolean;
+  /** Whether someone other than Headgate has created the topic again. */
+  isReplaced?: boolean;
   excuse?: ExceptionId | undefined;
 };
 
@@ -99,6 +101,10 @@ export class LossChecker {
     this.#losses.push({ role, topicId, atMs: this.#changedAtMs, readers, liftedAtMs, mustStop });
   }
 
+  replaced(role: TopicRole): void {
+    for (const loss of this.#losses) if (loss.role === role) loss.isReplaced = true;
+  }
+
   /** Notes a reset or an acceptance that may take effect. Returns the function that notes its success. */
   lifting(roles: readonly TopicRole[]): () => void {
     this.#relax(({ role }) => roles.includes(role));
@@ -145,9 +151,7 @@ export class LossChecker {
 
   /** Judges a stop or a refusal, and returns the topics that its text names. */
   stopped(thread: StreamThread, text: string, sentAtMs: number): readonly TopicRole[] {
-    const roles = TOPIC_ROLES.filter((role) =>
-      text.includes(`--topic ${topicName(this.#groupId, role)}`),
-    );
+    const roles = TOPIC_ROLES.filter((role) => text.includes(topicName(this.#groupId, role)));
     const causes = this.#losses.filter(
       ({ role, liftedAtMs }) => roles.includes(role) && sentAtMs < liftedAtMs,
     );
@@ -202,8 +206,10 @@ export class LossChecker {
     this.#inUse.clear();
   }
 
-  #excuseOf({ role, excuse }: Loss): ExceptionId | undefined {
-    return role !== 'input' && this.#unknownStopAtMs !== undefined ? 'unknownStop' : excuse;
+  /** A run under another coordinator could explain these losses, but not a missing changelog. */
+  #excuseOf({ role, isReplaced, excuse }: Loss): ExceptionId | undefined {
+    const isExplicable = role === 'repartition' || (role === 'changelog' && isReplaced);
+    return isExplicable && this.#unknownStopAtMs !== undefined ? 'unknownStop' : excuse;
   }
 
   #ignored(loss: Loss, detail: string): void {

@@ -1,3 +1,4 @@
+import type { TopicCommits } from '../../../machines/model/known-topics.ts';
 import { UNKNOWN_TOPIC_ID } from '../../../machines/model/topics.ts';
 import type { TopicMetadataCache } from '../../../src/cluster/topic-metadata-cache.ts';
 import { readGroupId } from '../../../src/gateway/proxy/request-prefix.ts';
@@ -33,6 +34,20 @@ function changeCache(
 ): void {
   const cache: TopicMetadataCache = Reflect.get(upstreamTopics?.metadata ?? {}, 'cache');
   Object.assign(cache, change({ apply: cache.apply.bind(cache), view: cache.view.bind(cache) }));
+}
+
+/** Changes who seems to have made the commits that an instance reads for a join. */
+function changeAuthors(
+  { upstreamTopics }: SimulatedInstance,
+  authors: Pick<TopicCommits, 'hasOwn' | 'hasTools'>,
+): void {
+  const { evidence } = upstreamTopics ?? {};
+  if (evidence === undefined) throw new Error('The run loses no topics');
+  const forJoin = evidence.forJoin.bind(evidence);
+  evidence.forJoin = async (...join) => {
+    const read = await forJoin(...join);
+    return { ...read, commits: read.commits?.map((each) => ({ ...each, ...authors })) };
+  };
 }
 
 const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
@@ -89,31 +104,22 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
     },
   },
   {
-    protection: 'the record of a reset through Headgate',
-    firstSeed: 21,
+    protection: "the recognition of a tool's commits",
     violation: 'needless stop',
-    mutate({ harness: { router } }) {
-      router.knownTopics.recordReset = async () => 'NONE';
-    },
+    mutate: (instance) => changeAuthors(instance, { hasOwn: true, hasTools: false }),
   },
   {
-    protection: 'the present offsets of a group that was reset on the brokers',
-    violation: 'needless stop',
-    mutate({ harness: { router }, upstreamTopics }) {
-      Object.assign(upstreamTopics?.evidence ?? {}, {
-        forJoin: async (groupId: string) => ({
-          offsets: router.view(groupId)?.group.knownTopics.offsetsAtStop ?? [],
-        }),
-      });
-    },
+    protection: "the recognition of the application's own commits",
+    violation: 'ignored loss',
+    mutate: (instance) => changeAuthors(instance, { hasOwn: false, hasTools: true }),
   },
   {
-    protection: 'a placeholder that stays until those offsets are stored',
-    fault: ['reset on the brokers', 'blank broker'],
-    violation: 'needless stop',
-    mutate({ upstreamTopics }) {
-      Object.assign(upstreamTopics?.evidence ?? {}, { pendingStop: () => undefined });
-    },
+    protection: 'the measurement of inputs',
+    violation: 'ignored loss',
+    mutate: (instance) =>
+      changeCache(instance, ({ view }) => ({
+        view: () => ({ ...view(), isUnwritten: () => true }),
+      })),
   },
   {
     protection: 'the acceptance of a loss',

@@ -40,7 +40,7 @@ export class Operator {
   /** The topics that the latest stop or refusal has named. */
   #named: readonly TopicRole[] = [];
   #lastRewind = 0n;
-  #wasResetOnBrokers = false;
+  #wasReset = false;
 
   constructor(world: World, topics: SimulatedTopics, groupId: string) {
     this.groupId = groupId;
@@ -60,8 +60,8 @@ export class Operator {
     const { random } = this.#world;
     const name = topicName(this.groupId, role);
     const accident = async () => {
-      // The deletion would remove the offsets that are the only evidence of such a reset.
-      if (role === 'input' && this.#wasResetOnBrokers && !this.checker.isSettled) return;
+      // The deletion would remove the commits that alone show the reset of a lost input.
+      if (role === 'input' && this.#wasReset && !this.checker.isSettled) return;
       const isHarmless = role === 'repartition' && !this.#topics.unread.has(name);
       const isUnread = role === 'input' && isStopped;
       this.#delete(role, isUnread ? 'never' : isHarmless ? 'may' : 'must');
@@ -138,19 +138,20 @@ export class Operator {
     const { groupId } = this;
     const name = topicName(groupId, 'input');
     const lifted = this.checker.lifting(TOPIC_ROLES);
-    // Only a reset through Headgate counts without a rewind.
-    const isRewind = route === 'on the brokers' || random.below(2) === 0;
+    const isRewind = random.below(2) === 0;
     const rewound = ++this.#lastRewind;
     commits.rewinding(groupId);
-    this.#wasResetOnBrokers = route === 'on the brokers';
+    this.#wasReset = true;
     for (let attempt = 1; ; attempt++) {
       // This stands in for the gateway's search for placeholders that a former owner has left behind.
       if (attempt % STRAY_SEARCH_ATTEMPTS === 0)
         this.#world.findOwner(shardOf(groupId, SHARD_COUNT))?.placeholders.reportListed(groupId);
-      const present = kafka.coordinator.offsets.fetch(groupId, offsetKey(name, 0), false);
-      const committedOffset =
-        isRewind || present.committedOffset < 0n ? rewound : present.committedOffset;
-      const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }];
+      const partitions = Array.from({ length: TASK_COUNT }, (_, partitionIndex) => {
+        const key = offsetKey(name, partitionIndex);
+        const present = kafka.coordinator.offsets.fetch(groupId, key, false).committedOffset;
+        return { partitionIndex, committedOffset: isRewind || present < 0n ? rewound : present };
+      });
+      const topics = [{ name, partitions }];
       const request = { groupId, memberId: '', generationIdOrMemberEpoch: -1, topics };
       const response: ResponseOf<'OffsetCommit'> | undefined = await (route === 'on the brokers'
         ? kafka.execute('OffsetCommit', request)
@@ -209,6 +210,7 @@ export class Operator {
     // Unlike a real broker, the fake one accepts commits for a missing topic.
     if (role === 'input') this.#deleteOffsets();
     this.#trace(`creates ${name}`);
+    this.checker.replaced(role);
   }
 
   #deleteOffsets(): void {
