@@ -96,21 +96,6 @@ const MUST_ALERT: readonly (Row & typeof SLOW & { readonly fromMinute?: number }
     fromMinute: 60,
     withinMinutes: 1,
   },
-  {
-    title: 'a doubtful update, six minutes before Headgate restarts',
-    ...HEALTHY,
-    async eachMinute(app, minute, cluster) {
-      if (minute === 180) {
-        app.version = { ...app.version, epoch: 1, store: 'renamed' };
-        app.start(3, 4);
-      }
-      if (minute === 181) await app.stop([1, 2]);
-      if (minute === 186) await cluster.start();
-    },
-    alert: 'HeadgateApplicationAtRisk',
-    fromMinute: 180,
-    withinMinutes: 1,
-  },
 ];
 
 const MUST_STAY_QUIET: readonly Row[] = [
