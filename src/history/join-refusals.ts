@@ -19,10 +19,7 @@ const LOG_INTERVAL_MS = 10_000;
 const LINES_PER_INTERVAL = 10;
 const GROUPS_MAX = 1_000;
 const ID_LENGTH_MAX = 200;
-/**
- * A refusal can end with a command, after as many as 20 topic names of 249 characters each. Only the
- * refusal for a loss can be longer, and the finding `lostTopic` has its remedies in full.
- */
+/** A refusal can end with a command, after as many as 20 topic names of 249 characters each. */
 const TEXT_LENGTH_MAX = 8_000;
 
 const TOPOLOGY_ERRORS: ReadonlySet<WireErrorName> = new Set([

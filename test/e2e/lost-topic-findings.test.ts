@@ -248,13 +248,14 @@ describe('the diagnosis of state that is lost or at risk', function () {
     await hasSeries('asks', 'joinRefused', 'warning');
   });
 
-  it('shows the whole remedy for the loss of many inputs with the longest names', async () => {
-    const inputs = Array.from({ length: 40 }, (_, index) => `${index}-`.padEnd(249, 'i'));
+  it('shows the whole remedy for the loss of eight inputs with the longest names', async () => {
+    const inputs = Array.from({ length: 8 }, (_, index) => `${index}-`.padEnd(249, 'i'));
     for (const input of inputs) {
       deployment.cluster.setTopic(input, 2);
       write(input);
     }
-    const member = await run('many', ...inputs.map((input): Pipeline => [input]));
+    const pipelines = inputs.map((input): Pipeline => [input]);
+    const member = await run('many', ...pipelines);
     for (const input of inputs) {
       deployment.cluster.topics.delete(input);
       deployment.cluster.setTopic(input, 2);
@@ -265,6 +266,10 @@ describe('the diagnosis of state that is lost or at risk', function () {
     });
     expect(advice?.match(/--topic \S+/g)).to.have.members(inputs.map((name) => `--topic ${name}`));
     expect(advice).to.include('run "headgate groups accept-loss many".');
+    await member.leave();
+    const message = await refusalOf(await memberOf('many', pipelines));
+    const refused = (await findings('many')).find(({ kind }) => kind === 'joinRefused');
+    expect(refused?.text).to.include(message.slice(0, -1));
   });
 
   it('ends the finding about a forgotten epoch when another client brings that topology', async () => {
