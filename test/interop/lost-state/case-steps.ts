@@ -14,8 +14,6 @@ export type Case = Pick<Scenario, 'id' | 'title' | 'version'> & {
   readonly variants?: readonly Variant[];
   /** Whether the case kills Headgate, and so needs one that no other case uses. */
   readonly hasOwnHeadgate?: boolean;
-  /** Whether Headgate needs the optional READ on the application's topics under exactly-once. */
-  readonly needsRead?: boolean;
   /** Starts with the application's inputs and outputs, which are empty. */
   run(app: RoundApplication): Promise<void>;
 };

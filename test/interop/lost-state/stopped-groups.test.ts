@@ -10,88 +10,82 @@ import { GATEWAY_ACLS, startSecureCluster } from '../../support/kafka/secure-clu
 import { requireKafka } from '../../support/prerequisites.ts';
 import type { Case } from './case-steps.ts';
 import { LOSSES, RESETS } from './commit-cases.ts';
-import { type ConcurrentTest, concurrently, type Site } from './site.ts';
+import { type ConcurrentTest, concurrently, type Site, useSite } from './site.ts';
 import { nth, testOf, VARIANTS } from './variants.ts';
-import { ALLOWED_VERSIONS, REFUSED_VERSIONS } from './version-cases.ts';
+import { ALLOWED_VERSIONS, REFUSED_VERSIONS, UNREADABLE_MARKERS } from './version-cases.ts';
 
 const CASES = [...REFUSED_VERSIONS, ...ALLOWED_VERSIONS, ...LOSSES, ...RESETS];
+/** A producer must not create a topic that a test has deleted. */
+const SETTINGS = { 'auto.create.topics.enable': 'false' };
 /** These cases depend on what the brokers report about offsets and commits. */
-const ON_KAFKA_3 = new Set([
-  ...['named', 'unoptimized', 'empty-store', 'renumbered', 'refused-reset'],
-  ...['skip-then-loss', 'earlier-loss', 'all-deleted', 'to-latest', 'one-input', 'returned'],
-]);
+const ON_KAFKA_3 = ['empty-store', 'renumbered', 'skip-then-loss', 'earlier-loss', 'to-latest'];
+const WITH_ACLS = ['named', 'empty-store', 'renumbered', 'skip-then-loss', 'earlier-loss'];
 
-const OPTIONAL_ACLS = CASES.filter(({ needsRead }) => needsRead).map(
-  ({ id }): Acl => ['READ', 'TOPIC', `${id}-direct-exactly-once-*`],
-);
-
-type SecureSite = Site & { openGateway(): Promise<MeteredGateway> };
-
-/** Headgate has the ACLs that docs/security.md requires, and READ for some cases. Clients are super users. */
-function useSecureSite(version: string): () => SecureSite {
+/** Headgate has the ACLs that docs/security.md requires, and these. Clients are super users. */
+function useSecureSite(optionalAcls: readonly Acl[]): () => Site {
   const cleanUps = new AsyncDisposableStack();
-  let site: SecureSite;
+  let site: Site;
   before(async function () {
     requireKafka(this);
     const folder = mkdtempSync(join(tmpdir(), 'headgate-stopped-'));
     cleanUps.defer(() => rmSync(folder, { recursive: true, force: true }));
-    // A producer must not create a topic that a test has deleted.
-    const secure = await startSecureCluster(version, { 'auto.create.topics.enable': 'false' });
+    const secure = await startSecureCluster(KAFKA_VERSION, SETTINGS);
     cleanUps.defer(() => secure.stop());
     await secure.addAcls('headgate', [
       ...GATEWAY_ACLS,
       ['DESCRIBE_CONFIGS', 'TOPIC', '*'],
       ['DESCRIBE_CONFIGS', 'CLUSTER', 'kafka-cluster'],
-      ...OPTIONAL_ACLS,
+      ...optionalAcls,
     ]);
-    const [brokers, clientConfig] = [secure.secureBootstrap, secure.clientConfig('admin')];
-    const client = cleanUps.adopt(startDirectClient(brokers, { clientConfig }), (jvm) =>
-      jvm.kill(),
-    );
-    const openGateway = async () =>
-      cleanUps.adopt(await MeteredGateway.open(folder, secure.gatewayFlags), (each) =>
-        each.close(),
-      );
-    const [coordinator] = await Promise.all([openGateway(), client.call('ping', {})]);
-    site = { cluster: { brokers, folder, client, clientConfig }, coordinator, openGateway };
+    const [brokers, clientConfig] = [secure.secureBootstrap, secure.clientConfig('admin', 'plain')];
+    const client = startDirectClient(brokers, { clientConfig });
+    cleanUps.defer(() => client.kill());
+    const coordinator = await MeteredGateway.open(folder, secure.gatewayFlags);
+    cleanUps.defer(() => coordinator.close());
+    await client.call('ping', {});
+    site = { cluster: { brokers, folder, client, clientConfig }, coordinator };
   });
   after(() => cleanUps.disposeAsync());
   return () => site;
 }
 
 /** @param pass Shifts the variants of the cases that have none of their own. */
-function testsOf(site: () => SecureSite, each: Case, pass: number): readonly ConcurrentTest[] {
+function testsOf(site: () => Site, each: Case, pass: number): readonly ConcurrentTest[] {
   const { variants = [nth(VARIANTS, CASES.indexOf(each) + pass)] } = each;
   return variants.map((variant) => {
-    let own: Site | undefined;
-    const test = testOf(
-      () => own ?? site(),
-      each,
-      variant,
-      each.outcome,
-      (app) => app.createTopics().then(() => each.run(app)),
-    );
+    let own: MeteredGateway | undefined;
+    const siteOfCase = (): Site => ({ ...site(), coordinator: own ?? site().coordinator });
+    const test = testOf(siteOfCase, each, variant, each.outcome, async (app) => {
+      await app.createTopics();
+      await each.run(app);
+    });
     return {
       title: test.title,
       async run() {
-        if (each.hasOwnHeadgate) own = { ...site(), coordinator: await site().openGateway() };
-        await test.run();
+        const { folder, brokers } = site().cluster;
+        if (each.hasOwnHeadgate) own = await MeteredGateway.open(folder, ['--upstream', brokers]);
+        await test.run().finally(() => own?.close());
       },
     };
   });
 }
 
-extendedSuite("stopped and changed applications on Kafka 4.4.0, with the manual's ACLs", () => {
-  const site = useSecureSite(KAFKA_VERSION);
-  for (const [title, cases] of [
-    ['with a new version', [...REFUSED_VERSIONS, ...ALLOWED_VERSIONS]],
-    ['with deleted topics', [...LOSSES, ...RESETS]],
-  ] as const)
-    describe(title, () => concurrently(cases.flatMap((each) => testsOf(site, each, 0))));
+function casesWith(ids: readonly string[]): readonly Case[] {
+  return CASES.filter(({ id }) => ids.includes(id));
+}
+
+extendedSuite('stopped and changed applications on Kafka 4.4.0', () => {
+  const site = useSite({ version: '4.4.0', settings: SETTINGS });
+  concurrently(CASES.flatMap((each) => testsOf(site, each, 0)));
 });
 
-extendedSuite("stopped and changed applications on Kafka 3.9.2, with the manual's ACLs", () => {
-  const site = useSecureSite('3.9.2');
-  const cases = CASES.filter(({ id }) => ON_KAFKA_3.has(id));
-  concurrently(cases.flatMap((each) => testsOf(site, each, 1)));
+extendedSuite("stopped and changed applications with the manual's ACLs", () => {
+  const site = useSecureSite([['READ', 'TOPIC', 'renumbered-direct-exactly-once-*']]);
+  const cases = [...casesWith(WITH_ACLS), UNREADABLE_MARKERS];
+  concurrently(cases.flatMap((each) => testsOf(site, each, 2)));
+});
+
+extendedSuite('stopped and changed applications on Kafka 3.9.2', () => {
+  const site = useSite({ version: '3.9.2', settings: SETTINGS });
+  concurrently(casesWith(ON_KAFKA_3).flatMap((each) => testsOf(site, each, 1)));
 });

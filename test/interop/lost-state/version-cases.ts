@@ -156,7 +156,6 @@ export const REFUSED_VERSIONS: readonly Case[] = [
     title: 'a repartition topic with unread records is renumbered',
     version: { ...UNNAMED_REPARTITION, tasks: 1 },
     variants: BOTH_GUARANTEES,
-    needsRead: true,
     async run(app) {
       const old = app.version;
       const topic = await leaveUnreadRound(app);
@@ -168,19 +167,6 @@ export const REFUSED_VERSIONS: readonly Case[] = [
       await expectNextRound(app, everyKey(1, 2, 3, 4));
       change(app, RENUMBERING);
       await expectNextRound(app, everyKey(1, 2, 3, 4, 5));
-    },
-  },
-  {
-    id: 'markers',
-    outcome: 'stops, and continues after accept-loss,',
-    title: 'a repartition topic is renumbered, and Headgate may not read its last markers',
-    version: UNNAMED_REPARTITION,
-    variants: [{ mode: 'gateway', guarantee: 'exactly-once' }],
-    async run(app) {
-      await stopAfterThreeRounds(app);
-      change(app, RENUMBERING);
-      await ACCEPT_LOSS.follow(app, await expectRefusedStart(app, 'whose unread records'));
-      await expectNextRound(app, everyKey(1, 2, 3, 4));
     },
   },
   {
@@ -242,7 +228,6 @@ export const ALLOWED_VERSIONS: readonly Case[] = [
     title: 'a repartition topic that was read to its end is renumbered',
     version: UNNAMED_REPARTITION,
     variants: BOTH_GUARANTEES,
-    needsRead: true,
     async run(app) {
       await stopAfterThreeRounds(app);
       change(app, RENUMBERING);
@@ -264,3 +249,18 @@ export const ALLOWED_VERSIONS: readonly Case[] = [
     },
   },
 ];
+
+/** Headgate must lack READ on the repartition topic. */
+export const UNREADABLE_MARKERS: Case = {
+  id: 'markers',
+  outcome: 'stops, and continues after accept-loss,',
+  title: 'a repartition topic is renumbered, and Headgate may not read its last markers',
+  version: UNNAMED_REPARTITION,
+  variants: [{ mode: 'gateway', guarantee: 'exactly-once' }],
+  async run(app) {
+    await stopAfterThreeRounds(app);
+    change(app, RENUMBERING);
+    await ACCEPT_LOSS.follow(app, await expectRefusedStart(app, 'whose unread records'));
+    await expectNextRound(app, everyKey(1, 2, 3, 4));
+  },
+};
