@@ -168,7 +168,7 @@ const MUST_STAY_QUIET: readonly Row[] = [
     ...HEALTHY,
     async eachMinute(app, minute, cluster) {
       if (minute === 1_000) {
-        app.version = { ...app.version, output: 'out.v2' };
+        app.version = { output: 'out.v2' };
         app.start(3, 4);
       }
       if (minute === 1_002) await app.stop([1, 2]);

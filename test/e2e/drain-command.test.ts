@@ -294,7 +294,9 @@ describe('the drain routes and commands', () => {
       }
     }
     expect(opened).to.deep.equal(
-      ['drain', 'undrain', 'joined', 'scaling'].map((name) => `/groups/{groupId}/${name}`),
+      ['drain', 'undrain', 'joined', 'accept-loss', 'scaling'].map(
+        (name) => `/groups/{groupId}/${name}`,
+      ),
     );
     const body = '{"clientIds":["orders-2"]}';
     const plain = await fetch(`http://${admin}/groups/orders/drain`, {

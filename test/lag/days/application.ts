@@ -36,7 +36,7 @@ export class Application {
   readonly groupId: string;
   readonly partitions;
   /** What the instances that start from now on run. */
-  version = { epoch: 0, store: 'counts', output: 'out' };
+  version = { output: 'out' };
   /** How long the instances that start from now on take to restore a task. */
   restorationSeconds = 0;
   isRestorationStuck = false;
@@ -61,16 +61,13 @@ export class Application {
   /** Starts instances. One that has run before keeps its process id. */
   start(...instances: number[]): void {
     const { groupId, version } = this;
-    const [changelog, output] = [
-      `${groupId}-${version.store}-changelog`,
-      `${groupId}-${version.output}`,
-    ];
+    const [changelog, output] = [`${groupId}-counts-changelog`, `${groupId}-${version.output}`];
     for (const topic of [changelog, output]) this.#cluster.createTopic(topic, PARTITIONS);
     const topics = {
       sourceTopics: [`${groupId}-in`],
       stateChangelogTopics: [topicInfo(changelog)],
     };
-    const topology = { epoch: version.epoch, subtopologies: [subtopology('0', topics)] };
+    const topology = { epoch: 0, subtopologies: [subtopology('0', topics)] };
     for (const n of instances) {
       const connectionId = ++this.#starts;
       const member = new SimulatedMember(`m${connectionId}`, `p${n}`, topology);

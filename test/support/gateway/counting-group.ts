@@ -2,6 +2,7 @@ import { ClientConnection } from '../../../src/client/connection.ts';
 import { expectAccepted, ScriptedMember } from '../../../src/client/member.ts';
 import type { HostPort } from '../../../src/lib/host-port.ts';
 import { ERROR_CODES } from '../../../src/wire/errors.ts';
+import { STREAMS_METADATA } from '../fake-kafka/committed-offsets.ts';
 import { sourceSubtopology, topicInfo, topology } from '../machines/topology-samples.ts';
 import { waitFor } from '../wait-for.ts';
 
@@ -30,7 +31,9 @@ export async function runCountingGroup(address: HostPort, sourceTopics = ['in'])
       await member.acknowledge();
       return member.owned.activeTasks.length > 0 || undefined;
     });
-    const partitions = [{ partitionIndex: 0, committedOffset: 5n }];
+    const partitions = [
+      { partitionIndex: 0, committedOffset: 5n, committedMetadata: STREAMS_METADATA },
+    ];
     await waitFor('the commit', async () => {
       const { topics } = await connection.request(
         'OffsetCommit',

@@ -12,6 +12,8 @@ const PORT_OFFSETS = { SASL_SSL: 2, SASL_PLAINTEXT: 3 };
 export const GATEWAY_ACLS: readonly Acl[] = [
   ['READ', 'GROUP', '*'],
   ['DESCRIBE', 'TOPIC', '*'],
+  ['DESCRIBE_CONFIGS', 'TOPIC', '*'],
+  ['DESCRIBE_CONFIGS', 'CLUSTER', 'kafka-cluster'],
 ];
 
 /** The ACLs for the Kafka store, from docs/security.md#headgates-acls. */
