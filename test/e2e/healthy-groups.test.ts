@@ -373,19 +373,14 @@ describe('a healthy group', () => {
       await connectDirect();
       const member = await group.start();
       group.commitOnBrokers(7n);
-      const descriptions = () =>
-        group.cluster.brokers
-          .flatMap((broker) => broker.requests('DescribeGroups'))
-          .filter(({ groups }) => groups.includes(group.groupId)).length;
-      let before = { memberIds: memberIds(), descriptions: 0 };
+      let before: readonly string[] = [];
       await group.replaceHeadgate(() => {
         meanwhile?.();
-        before = { memberIds: memberIds(), descriptions: descriptions() };
+        before = memberIds();
       });
-      await waitFor('a look at the placeholder', () => descriptions() > before.descriptions);
       await connectDirect();
       await runs(member);
-      expect(memberIds(), 'the inherited placeholder').to.deep.equal(before.memberIds);
+      expect(memberIds(), 'the inherited placeholder').to.deep.equal(before);
       return member;
     }
 

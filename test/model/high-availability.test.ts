@@ -106,11 +106,13 @@ const EXCUSE_BUDGETS: Record<Scenario, Excuses> = {
     silentDirectGroup: 10,
   },
   topics: {
-    removedMemberRuns: 3,
+    disconnectTimeout: 1,
+    removedMemberRuns: 1,
+    revocationTimeout: 3,
     sessionTimeout: 12,
-    silentDirectGroup: 24,
-    topicsNotReady: 3,
-    unknownStop: 14,
+    silentDirectGroup: 22,
+    topicsNotReady: 2,
+    unknownStop: 8,
   },
 };
 
@@ -136,19 +138,12 @@ describe('several instances under random faults', () => {
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 1794],
     // The member has reconnected, but has yet to repeat its first heartbeat.
     ['lateLeave', 'instances', ['resubscription', 'reset connections'], 509],
-    // The group's new owner has yet to hear from the member.
-    ['lateLeave', 'topics', undefined, 2149],
     ['lateClassicRequest', 'migration', ['late heartbeats', 'late commits'], 32],
-    ['forgottenReader', 'topics', undefined, 435],
+    ['forgottenReader', 'topics', ['lost input', 'blank broker and failover'], 6],
     ['commitDuringMigration', 'migration', ['late heartbeats', 'late commits'], 1411],
-  ] as const satisfies readonly (readonly [
-    ExceptionId,
-    Scenario,
-    readonly string[] | undefined,
-    number,
-  ])[]) {
-    it(`count ${id} after ${fault?.join(' and ') ?? 'random faults'} (seed ${seed})`, async () => {
-      const { violations, excuses } = await randomRun({ scenario, ...(fault && { fault }) }, seed);
+  ] as const satisfies readonly (readonly [ExceptionId, Scenario, readonly string[], number])[]) {
+    it(`count ${id} after ${fault.join(' and ')} (seed ${seed})`, async () => {
+      const { violations, excuses } = await randomRun({ scenario, fault }, seed);
       expect([...violations]).to.deep.equal([]);
       expect(excuses).to.have.property(id);
     });

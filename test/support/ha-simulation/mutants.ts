@@ -74,7 +74,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the comparison of the ids of inputs',
-    firstSeed: 27,
+    firstSeed: 4,
     violation: 'ignored loss',
     mutate: (instance) =>
       changeCache(instance, ({ apply }) => ({
@@ -87,7 +87,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the offsets with which a group stopped',
-    firstSeed: 19,
+    firstSeed: 11,
     violation: 'ignored loss',
     mutate({ harness: { router } }) {
       router.knownTopics.recordStop = async () => 'NONE';
@@ -95,7 +95,7 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: 'the search for unread records in a repartition topic',
-    firstSeed: 38,
+    fault: 'lost repartition in a full stop',
     violation: 'ignored loss',
     mutate({ harness: { router } }) {
       const recordStop = router.knownTopics.recordStop.bind(router.knownTopics);
@@ -110,11 +110,13 @@ const TOPIC_MUTANTS: readonly Omit<Mutant, 'scenario'>[] = [
   },
   {
     protection: "the recognition of the application's own commits",
+    fault: 'lost changelog in a full stop',
     violation: 'ignored loss',
     mutate: (instance) => changeAuthors(instance, { hasOwn: false, hasTools: true }),
   },
   {
     protection: 'the measurement of inputs',
+    fault: 'lost input',
     violation: 'ignored loss',
     mutate: (instance) =>
       changeCache(instance, ({ view }) => ({
