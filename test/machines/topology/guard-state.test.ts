@@ -131,6 +131,14 @@ describe('A new topology in an empty group', () => {
     sourceTopics: [],
     sourceTopicRegex: [regex],
   });
+  it("may not switch a table's optimization off, although a stale changelog exists", () => {
+    const group = new GuardedGroup();
+    group.create(X);
+    group.run(app(reads('a', 'a')), 'A');
+    group.stop();
+    expect(group.start('B', app(reads('a', X)))).to.include('it drops the store of a');
+  });
+
   const accepted: Record<string, [old: Topology, next: Topology]> = {
     "switches a table's optimization on": [app(reads('a', X)), app(reads('a', 'a'))],
     'drops an optimized table with its input, and adds a store': [
