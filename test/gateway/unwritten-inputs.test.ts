@@ -26,7 +26,12 @@ describe('UnwrittenInputs', () => {
     group.run(topologyOf('T'), 'A');
     topicId = group.ids.get('in');
     inputs = new UnwrittenInputs({
-      coordinator: () => ({ view: () => group.coordinator.existingEntry }),
+      coordinator: () => ({
+        view() {
+          const { group: stored, transient } = group.coordinator.entry;
+          return stored && { group: stored, transient };
+        },
+      }),
       topics: {
         view: () => group.coordinator.context().topics,
         isDisputed: () => isDisputed(),

@@ -48,7 +48,7 @@ describe('Rejoins', () => {
       const version = name === 'OffsetFetch' ? SINGLE_GROUP_FETCH_VERSION : apis[name].maxVersion;
       return kafka.exchange(name, version, body);
     },
-  } as BrokerRequester;
+  } as unknown as BrokerRequester;
   const upstream = {
     withCoordinator: <T>(_: string, work: (coordinator: BrokerRequester) => Promise<T>) =>
       work(broker),
