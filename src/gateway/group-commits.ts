@@ -45,6 +45,7 @@ export function summarizeCommits(commits: Commits, topics: TopicsView): readonly
       name,
       topicId: topics.topic(name)?.topicId ?? UNKNOWN_TOPIC_ID,
       digest: digestOf(partitions),
+      partitions: partitions.size,
       hasOwn: partitions.values().some(({ isOwn }) => isOwn),
       hasTools: partitions.values().some(({ isOwn }) => !isOwn),
     }));

@@ -120,6 +120,27 @@ const CASES = {
       '00 00',
     ),
   },
+  'a stop with the number of committed partitions': {
+    record: {
+      type: 'groupMetadata',
+      groupId: 'g',
+      value: {
+        ...METADATA,
+        knownTopics: {
+          topics: [],
+          offsetsAtStop: [{ name: 'a', topicId: TOPIC_ID, digest: -2n, partitions: 3 }],
+          rejoinedAtMs: null,
+        },
+      },
+    },
+    key: METADATA_KEY,
+    value: bytes(
+      EPOCH_AND_HASH,
+      '01 904e 26 01 01',
+      `02 0261 ${TOPIC_ID_BYTES} fffffffffffffffe 01 00 04 00000003`,
+      '00 00',
+    ),
+  },
   'a group whose placeholder has rejoined': {
     record: rejoinedAt(258),
     key: METADATA_KEY,

@@ -224,6 +224,7 @@ describe('Rejoins', () => {
 
   const NO_RUNS: Record<string, () => void> = {
     'a skip': () => commit(8n, '', [0]),
+    "the deletion of one partition's offset": () => onBrokers().offsets.delete(offsetKey('in', 0)),
     'a reset': () => commit(0n, ''),
     'commits that follow an unknown stop': () => {
       store({ offsetsAtStop: null });
