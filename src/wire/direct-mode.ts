@@ -13,6 +13,7 @@ const DRAIN_TAG = 9_999;
 const HOLDS_IDENTITY_TAG = 9_998;
 const THROUGH_GATEWAY_TAG = 9_997;
 const MOVABLE_STORES_TAG = 9_996;
+const ADDED_PARTITIONS_TAG = 9_995;
 const LENGTH_BYTES = 4;
 /** A request's field has a tag of two bytes, the size 1 and the value 1. */
 const FLAG_BYTES = 4;
@@ -60,19 +61,27 @@ export function readDirectFields(frame: Buffer): DirectFields | undefined {
   };
 }
 
-/**
- * Adds a loan, the result of a drain and the group's movable stores to a heartbeat response that has
- * a length prefix and no tagged fields.
- *
- * @param identity `keep` lets the member keep the identity that it has.
- */
+/** The fields for the library in a heartbeat response. */
+export type HeartbeatFields = {
+  /** `keep` lets the member keep the identity that it has. */
+  readonly identity?: LentIdentity | 'keep' | undefined;
+  readonly drain?: DrainResult | undefined;
+  readonly movableStores?: readonly string[] | undefined;
+  /** Entries such as `orders-in=4`. */
+  readonly addedPartitions?: readonly string[] | undefined;
+};
+
+/** Adds the library's fields to a heartbeat response that has a length prefix and no tagged fields. */
 export function withHeartbeatFields(
   response: Buffer,
-  identity: LentIdentity | 'keep' | undefined,
-  drain?: DrainResult,
-  movableStores?: readonly string[],
+  { identity, drain, movableStores, addedPartitions }: HeartbeatFields,
 ): Buffer {
   const fields: Field[] = [];
+  if (addedPartitions)
+    fields.push([
+      ADDED_PARTITIONS_TAG,
+      (writer) => writer.raw(Buffer.from(addedPartitions.join(','))),
+    ]);
   if (movableStores)
     fields.push([MOVABLE_STORES_TAG, (writer) => writer.raw(Buffer.from(movableStores.join(',')))]);
   if (drain) fields.push([DRAIN_TAG, (writer) => writeDrainResult(writer, drain)]);

@@ -6,6 +6,9 @@ import type { DirectFields } from '../../../machines/model/member.ts';
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { subtractTasks, toTaskList } from '../../../machines/model/task-list.ts';
 import { NO_TASKS, type TaskList } from '../../../machines/model/tasks.ts';
+import { firstAddedPartitions } from '../../../machines/topology/added-partitions.ts';
+import { topologyAt } from '../../../machines/topology/stored-topologies.ts';
+import { namesOf } from '../../../machines/topology/topic-uses.ts';
 import type { Config } from '../../config/config.ts';
 import type { KeyedLocks } from '../../lib/keyed-locks.ts';
 import { withTimeout } from '../../lib/with-timeout.ts';
@@ -13,7 +16,7 @@ import { decodeBody } from '../../server/api-handler.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../../server/dispatch.ts';
 import { replyWithError } from '../../server/reply-with-error.ts';
 import {
-  type DrainResult,
+  type HeartbeatFields,
   type LentIdentity,
   readDirectFields,
   withHeartbeatFields,
@@ -51,7 +54,7 @@ const CONFLICT_TEXT = 'Another group has taken this group id in the upstream clu
 
 /**
  * Adds direct mode to the StreamsGroupHeartbeat handler: it lends the placeholder's identity, answers
- * a request for a drain, names the movable stores, and holds back a response that grants an active task while a commit of its
+ * a request for a drain, names the movable stores and the added partitions, and holds back a response that grants an active task while a commit of its
  * previous owner can still be accepted. The new owner would otherwise restore its state before that
  * commit.
  */
@@ -86,8 +89,7 @@ async function complete(
   const response = heartbeatResponseBody(request, result);
   if (response.errorCode !== ERROR_CODES.NONE) return result;
   const movableStores = direct && deps.settings.group(groupId).movableStores;
-  if (response.memberEpoch <= JOIN_EPOCH)
-    return withFields(result, undefined, undefined, movableStores);
+  if (response.memberEpoch <= JOIN_EPOCH) return withFields(result, { movableStores });
   deps.loans.heard(groupId, memberId, direct);
   // This wait comes first, so that the fence and the loan are current when the response is sent.
   const drain =
@@ -113,18 +115,33 @@ async function complete(
       return reject(request, ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS, WAITING_TEXT);
     }
   }
-  const loan = direct && loanFor(deps.loans, request, response, direct);
-  return withFields(result, loan, drain, movableStores);
+  const identity = direct && loanFor(deps.loans, request, response, direct);
+  const addedPartitions =
+    isDirect && response.activeTasks?.length ? describeAdded(deps, groupId, memberId) : undefined;
+  return withFields(result, { identity, drain, movableStores, addedPartitions });
 }
 
 function withFields(
   result: Exclude<HandlerResult, string>,
-  loan: LentIdentity | 'keep' | undefined,
-  drain: DrainResult | undefined,
-  movableStores: readonly string[] | undefined,
+  fields: HeartbeatFields,
 ): HandlerResult {
-  if (!loan && !drain && !movableStores) return result;
-  return withHeartbeatFields(Buffer.concat([result].flat()), loan, drain, movableStores);
+  if (!Object.values(fields).some(Boolean)) return result;
+  return withHeartbeatFields(Buffer.concat([result].flat()), fields);
+}
+
+/** Names only the inputs of the member's own topology, because it may not be allowed to know others. */
+function describeAdded(
+  { coordinator }: DirectHeartbeatsDependencies,
+  groupId: string,
+  memberId: string,
+): readonly string[] | undefined {
+  const group = coordinator().view(groupId)?.group;
+  const member = group?.members.get(memberId);
+  const topology = group && member && topologyAt(group, member.topologyEpoch);
+  if (group === undefined || topology === undefined) return undefined;
+  const inputs = namesOf(topology, 'input');
+  const entries = [...firstAddedPartitions(group)].filter(([name]) => inputs.has(name));
+  return entries.length === 0 ? undefined : entries.map((entry) => entry.join('='));
 }
 
 /** A member may keep any identity, because the broker rejects one that has been replaced. */

@@ -5,6 +5,9 @@ import org.apache.kafka.common.protocol.types.RawTaggedField;
 
 /** The tagged fields that direct mode adds to Kafka's messages. See docs/internals/formats.md. */
 final class Tags {
+  /** In a heartbeat's response with active tasks: the first added partition of each input. */
+  static final int ADDED_PARTITIONS = 9_995;
+
   /** In a heartbeat's response: the names in {@code streams.movable.stores}, if it has any. */
   static final int MOVABLE_STORES = 9_996;
 

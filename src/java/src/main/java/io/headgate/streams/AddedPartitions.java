@@ -1,0 +1,59 @@
+package io.headgate.streams;
+
+import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
+import java.util.Map;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
+import org.apache.kafka.common.message.OffsetFetchResponseData;
+import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
+import org.apache.kafka.common.protocol.Errors;
+
+/**
+ * Gives the offset 0 to each added partition of an input that has no commit, so that {@code
+ * auto.offset.reset=latest} skips none of its records. Headgate names those partitions with each
+ * assignment, because the brokers answer the fetch of the offsets. Only the network thread uses this
+ * class.
+ */
+final class AddedPartitions {
+  /** The first added partition of each input, which need not exist yet. */
+  private final Map<String, Integer> firstByTopic = new HashMap<>();
+
+  /** The field has entries such as {@code orders-in=4}, joined by commas. */
+  void received(StreamsGroupHeartbeatResponseData response) {
+    if (response.errorCode() != Errors.NONE.code() || response.activeTasks() == null) {
+      return;
+    }
+    firstByTopic.clear();
+    byte[] field = Tags.find(response.unknownTaggedFields(), Tags.ADDED_PARTITIONS);
+    if (field == null) {
+      return;
+    }
+    for (String entry : new String(field, StandardCharsets.UTF_8).split(",")) {
+      String[] parts = entry.split("=");
+      firstByTopic.put(parts[0], Integer.valueOf(parts[1]));
+    }
+  }
+
+  /** From version 10 on, a response has only the ids of its topics, and the request has both. */
+  void complete(OffsetFetchRequestData request, OffsetFetchResponseData response) {
+    Map<Object, String> names = new HashMap<>();
+    for (var group : request.groups()) {
+      if (group.topics() != null) {
+        group.topics().forEach(topic -> names.put(topic.topicId(), topic.name()));
+      }
+    }
+    for (var group : response.groups()) {
+      for (var topic : group.topics()) {
+        String name = topic.name().isEmpty() ? names.get(topic.topicId()) : topic.name();
+        int first = firstByTopic.getOrDefault(name, Integer.MAX_VALUE);
+        for (var partition : topic.partitions()) {
+          boolean lacksCommit =
+              partition.errorCode() == Errors.NONE.code() && partition.committedOffset() < 0;
+          if (lacksCommit && partition.partitionIndex() >= first) {
+            partition.setCommittedOffset(0);
+          }
+        }
+      }
+    }
+  }
+}
