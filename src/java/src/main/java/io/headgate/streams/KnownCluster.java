@@ -3,6 +3,8 @@ package io.headgate.streams;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
+import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData.Topology;
 
 /**
@@ -14,6 +16,9 @@ final class KnownCluster {
 
   /** The warnings of the current outage. Several addresses can each have their own. */
   private final Set<String> reported = new HashSet<>();
+
+  /** Null unless the topology has source patterns. */
+  private volatile PatternMatches matches;
 
   private List<String> sourceTopics = List.of();
 
@@ -32,8 +37,20 @@ final class KnownCluster {
             .toList();
   }
 
+  void setMatches(PatternMatches matches) {
+    this.matches = matches;
+  }
+
+  /** Includes the matches, because a topology may name no topic. */
   synchronized List<String> sourceTopics() {
-    return sourceTopics;
+    return matches == null || matches.latest() == null
+        ? sourceTopics
+        : Stream.concat(sourceTopics.stream(), matches.latest().topics().stream()).toList();
+  }
+
+  /** Returns the request that a router is to send instead of this one of its client. */
+  ClientRequest adapt(ClientRequest request) {
+    return matches == null ? request : PatternCommits.forgivingDeletions(request, matches);
   }
 
   synchronized boolean hasFoundHeadgate() {

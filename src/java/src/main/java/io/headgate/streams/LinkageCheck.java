@@ -35,6 +35,9 @@ import org.slf4j.LoggerFactory;
  * application stays alive and never joins its group. This check therefore reads the library's own
  * class files, and resolves each class, field and method of Kafka that they name. It initializes
  * none of those classes.
+ *
+ * <p>The classes with {@code Pattern} in their name run only after {@link Headgate#allowPatterns},
+ * and are checked only then.
  */
 final class LinkageCheck {
   /** Both prefixes come from classes, because a shaded jar can relocate either package. */
@@ -46,7 +49,7 @@ final class LinkageCheck {
   private static final ClassLoader LOADER = LinkageCheck.class.getClassLoader();
 
   /** The names that Kafka lacks. There is no value if the library cannot read its class files. */
-  static final Optional<Set<String>> MISSING = new LinkageCheck().run();
+  static final Optional<Set<String>> MISSING = new LinkageCheck(false).run();
 
   /** A field, a method or a constructor. Its descriptor is, for example, {@code (J)V}. */
   private record Reference(String owner, String name, String descriptor) {}
@@ -60,7 +63,22 @@ final class LinkageCheck {
   private final Set<String> checked = new HashSet<>();
   private final Set<String> missing = new TreeSet<>();
 
-  private LinkageCheck() {}
+  private final boolean includesPatterns;
+
+  private LinkageCheck(boolean includesPatterns) {
+    this.includesPatterns = includesPatterns;
+  }
+
+  /** Returns the names that Kafka lacks for an application with source patterns. */
+  static Set<String> missingForPatterns() {
+    Set<String> missing = new TreeSet<>(new LinkageCheck(true).run().orElse(Set.of()));
+    try {
+      missing.addAll(PatternInternals.missingNames());
+    } catch (LinkageError e) {
+      missing.add(e.toString());
+    }
+    return missing;
+  }
 
   /**
    * Names the methods that the library intercepts by name, or implements with a lambda. Nothing
@@ -103,6 +121,9 @@ final class LinkageCheck {
   /** Reads a class of the library and all those that it names, because a jar cannot be listed. */
   private void read(String className) throws IOException {
     if (!className.startsWith(LIBRARY_PREFIX) || pools.containsKey(className)) {
+      return;
+    }
+    if (!includesPatterns && className.substring(LIBRARY_PREFIX.length()).contains("Pattern")) {
       return;
     }
     String path = "/" + className.replace('.', '/') + ".class";
