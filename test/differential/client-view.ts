@@ -39,6 +39,10 @@ export class ClientView {
   hasGroup = false;
   readonly #deleted = new Map<string, number>();
   readonly #members = new Map<string, MemberView>();
+  /** The member ids and instance ids under which the coordinator may have stored a rack. */
+  readonly #withRack = new Set<unknown>();
+  /** The instance id that each member id was last accepted with. */
+  readonly #instanceIds = new Map<unknown, unknown>();
 
   constructor(header: HistoryHeader) {
     this.header = header;
@@ -92,6 +96,27 @@ export class ClientView {
     );
   }
 
+  /** Whether the step is a join without a rack, of a member or instance that has had one. */
+  mayClearRack(step: Step): boolean {
+    const { memberId, instanceId, rackId } = this.#sentIn(step);
+    const ids = [memberId, instanceId];
+    return step.do === 'join' && rackId === null && ids.some((id) => this.#withRack.has(id));
+  }
+
+  #sentIn(step: Step): Fields {
+    const { instanceId = null, rackId = null } = this.#members.get(step.as ?? '')?.fields ?? {};
+    const defaults = { memberId: step.as, instanceId, rackId: step.do === 'join' ? rackId : null };
+    return { ...defaults, ...(step['send'] as Fields | undefined) };
+  }
+
+  #observeRack(step: Step, response: Fields): void {
+    if ((response['errorCode'] ?? 0) !== 0) return;
+    const { memberId, instanceId, rackId } = this.#sentIn(step);
+    if (instanceId !== null) this.#instanceIds.set(memberId, instanceId);
+    if (rackId !== null) this.#withRack.add(memberId);
+    if (this.#withRack.has(memberId)) this.#withRack.add(this.#instanceIds.get(memberId));
+  }
+
   /** Updates the view with the response to a step. */
   observe(step: Step, response: unknown): void {
     if (HEARTBEATS.has(step.do)) this.#observeHeartbeat(step, (response ?? {}) as Fields);
@@ -101,6 +126,7 @@ export class ClientView {
   }
 
   #observeHeartbeat(step: Step, response: Fields): void {
+    this.#observeRack(step, response);
     const known = this.#members.get(step.as ?? '');
     if (known === undefined || step['lose'] === true) return;
     const errorCode = Number(response['errorCode'] ?? 0);

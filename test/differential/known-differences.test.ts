@@ -65,6 +65,26 @@ describe('classifyExchange()', () => {
     ]);
   });
 
+  it('accepts further described tasks only on a member that is behind the target', () => {
+    const verdictOn = (memberEpoch: number, expected: unknown, got: unknown) => {
+      const kafka = { assignmentEpoch: 3, members: [{ memberEpoch }] };
+      const difference = { path: 'members[0].assignment.activeTasks.0', expected, got };
+      return classify({ do: 'describe' }, { kafka, headgate: {} }, [difference])[0];
+    };
+    expect(verdictOn(2, [0], [0, 1])).to.deep.equal(['described revocation']);
+    expect(verdictOn(2, undefined, [1])).to.deep.equal(['described revocation']);
+    expect(verdictOn(3, [0], [0, 1])).to.deep.equal([]);
+    expect(verdictOn(2, [0, 1], [0])).to.deep.equal([]);
+    expect(verdictOn(2, [0], undefined)).to.deep.equal([]);
+  });
+
+  it('stops at a join without a rack, if the member or its instance has had one', () => {
+    const view = viewAfter([joinOf('A', { rackId: 'r1' }), JOINED]);
+    const isOver = (step: Step) => classify(step, { kafka: JOINED, headgate: JOINED }, [], view)[2];
+    const steps = [joinOf('A'), joinOf('F'), joinOf('A', { rackId: 'r2' }), joinOf('B')];
+    expect(steps.map(isOver)).to.deep.equal([true, true, false, false]);
+  });
+
   it('accepts a different error for an inconsistent topology and continues', () => {
     for (const topology of ['twice', 'negative', 'outside']) {
       const step = joinOf('A', { topology });

@@ -70,6 +70,14 @@ export const EXPLANATIONS: readonly Explanation[] = [
       (INTERNAL_COUNT.test(path) || (NAME_LIST.test(path) && sameNames(expected, got))),
   },
   {
+    name: 'described revocation',
+    reason:
+      'Kafka describes a task that is being revoked on no member. Headgate describes it on the ' +
+      'member that has yet to confirm the revocation, as Kafka 4.4.1 does',
+    accountsFor: ({ path, expected, got }, { step, kafka }) =>
+      step.do === 'describe' && isAssignmentBehind(kafka, path) && includesTasks(got, expected),
+  },
+  {
     name: 'inconsistent topology',
     reason:
       'For a duplicate id, negative epoch or out-of-range index, Kafka returns UNKNOWN_SERVER_ERROR ' +
@@ -137,6 +145,14 @@ export const STOP_CONDITIONS: readonly StopCondition[] = [
     ends: ({ step, kafka }) =>
       step.do === 'settle' &&
       membersOf(kafka).some((member) => errorOf(member) === FENCED_INSTANCE_ID),
+  },
+  {
+    name: 'join without the earlier rack',
+    reason:
+      'Kafka keeps the rack of a member that joins again without one. Headgate clears it and ' +
+      'bumps the group epoch, as Kafka 4.4.1 does',
+    skipsComparison: true,
+    ends: ({ step, kafka, before }) => errorOf(kafka) === 0 && before.mayClearRack(step),
   },
   {
     name: 'shutdown and the only static member',
@@ -263,4 +279,23 @@ function sameNames(some: unknown, others: unknown): boolean {
   if (!Array.isArray(some) || !Array.isArray(others)) return false;
   const [left, right] = [new Set(some), new Set(others)];
   return left.size === right.size && [...left].every((name) => right.has(name));
+}
+
+/** Whether the path leads into the assignment of a described member that has not reached the target's epoch. */
+function isAssignmentBehind(response: unknown, path: string): boolean {
+  const [, groupPath, index] = /^(.*)members\[(\d+)\]\.assignment\./.exec(path) ?? [];
+  if (groupPath === undefined) return false;
+  const keys = groupPath.match(/\w+/g) ?? [];
+  const group = keys.reduce((value, key) => fieldsOf(value[key]), fieldsOf(response));
+  const member = fieldsOf(fieldsOf(group['members'])[String(index)]);
+  return Number(member['memberEpoch']) < Number(group['assignmentEpoch']);
+}
+
+/** Compares two lists of partitions, or two objects that have such lists by subtopology. */
+function includesTasks(all: unknown, some: unknown): boolean {
+  if (Array.isArray(some)) return Array.isArray(all) && some.every((each) => all.includes(each));
+  if (typeof all !== 'object') return false;
+  return Object.entries(fieldsOf(some)).every(([id, list]) =>
+    includesTasks(fieldsOf(all)[id], list),
+  );
 }

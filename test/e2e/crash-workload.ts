@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { intersectTasks, unionTasks } from '../../machines/model/task-list.ts';
 import { AdminClient } from '../../src/client/admin.ts';
 import { ClientError } from '../../src/client/client-error.ts';
 import { ClientConnection } from '../../src/client/connection.ts';
@@ -25,6 +26,10 @@ class WorkloadMember {
   memberEpoch = 0;
   /** The active tasks that were last assigned. */
   assigned: Tasks = [];
+  /** The tasks that the last answered heartbeat reported. The coordinator awaits the release of those that are not assigned. */
+  reported: Tasks = [];
+  /** The coordinator may also await the release of tasks that only a lost response assigned. */
+  mayHoldMore = false;
   /** The last request got no response, so it may or may not have been applied. */
   inDoubt = false;
   #connection: ClientConnection | undefined;
@@ -75,6 +80,8 @@ class WorkloadMember {
       ...fields,
     });
     const error = errorName(response.errorCode);
+    this.reported = this.assigned;
+    this.mayHoldMore = wasInDoubt;
     if (error === 'NONE') this.#applyResponse(response);
     else {
       // A member may be unknown or fenced only if its previous response was lost.
@@ -218,9 +225,14 @@ export class CrashWorkload {
 function checkMember(member: WorkloadMember, { members }: DescribedGroup): void {
   const described = members.find(({ memberId }) => memberId === member.memberId);
   if (!member.inDoubt) {
-    const expected = member.memberEpoch === 0 ? undefined : [member.memberEpoch, member.assigned];
+    const held = unionTasks(member.assigned, member.reported);
+    const expected = member.memberEpoch === 0 ? undefined : [member.memberEpoch, held];
+    const tasks = described?.assignment.activeTasks ?? [];
     expect(
-      described && [described.memberEpoch, described.assignment.activeTasks],
+      described && [
+        described.memberEpoch,
+        member.mayHoldMore ? intersectTasks(tasks, held) : tasks,
+      ],
       member.memberId,
     ).to.deep.equal(expected);
   } else if (described !== undefined) {

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { describeGroup } from '../../machines/admin/describe.ts';
 import type { Profile } from '../../machines/model/profile.ts';
+import { formatTasks } from '../../machines/model/task-list.ts';
 import type { TaskOffset } from '../../machines/model/tasks.ts';
 import type { Topology } from '../../machines/model/topology.ts';
 import { activeOf, errorOf, GroupFixture, statusesOf } from '../support/machines/group-fixture.ts';
@@ -236,6 +237,39 @@ for (const profile of ['kip', 'kafka'] as const) {
         bumpsEpoch ? [] : null,
       ]);
       expect(fetchEndpoints(-1)[1]).to.deep.equal([]);
+    });
+
+    it('describe-reconciling: describes a task on its member until the revocation is confirmed (12.4, N-1)', () => {
+      const fixture = createFixture(profile);
+      const described = () => {
+        const { groupState, members } = describeFixture(fixture);
+        const tasks = members.map(({ assignment }) => formatTasks(assignment.activeTasks));
+        return [groupState, ...tasks];
+      };
+      fixture.join('A');
+      fixture.settle('A');
+      fixture.join('B');
+      expect(activeOf(fixture.heartbeat('A', 'told'))).to.equal('0:[0]');
+      expect(described()).to.deep.equal(['Reconciling', '0_0, 0_1', '']);
+      fixture.heartbeat('A', 'told');
+      expect(described()).to.deep.equal(['Reconciling', '0_0', '']);
+      fixture.heartbeat('B', 'told');
+      expect(described()).to.deep.equal(['Stable', '0_0', '0_1']);
+    });
+
+    it('rejoin-with-other-fields: clears the rack of a static member that returns without one (FLD-1, GE-2)', () => {
+      const fixture = createFixture(profile);
+      const instanceId = 'a';
+      const described = () => {
+        const { groupEpoch, members } = describeFixture(fixture);
+        return [groupEpoch, ...members.map(({ rackId }) => rackId)];
+      };
+      fixture.join('A', { processId: 'p1', with: { instanceId, rackId: 'r1' } });
+      fixture.heartbeat('A', 'told', { with: { instanceId, rackId: null } });
+      expect(described(), 'after a heartbeat without a rack').to.deep.equal([2, 'r1']);
+      fixture.leave('A', { memberEpoch: -2, instanceId });
+      fixture.join('B', { processId: 'p1', with: { instanceId, rackId: null } });
+      expect(described()).to.deep.equal([3, null]);
     });
 
     it('task-offsets: keeps the offsets of the first join until a later list replaces or clears them (OFS-1, OFS-2, ORD-2)', () => {

@@ -1,5 +1,6 @@
 /** Gives a group's state from the admin API the keys and values of a StreamsGroupDescribe response. */
 
+import { toTaskList } from '../../../machines/model/task-list.ts';
 import type { GroupStateResponse, MemberView, TaskNames } from '../../admin/views.ts';
 import type { DescribedGroup } from '../../client/admin.ts';
 import { ERROR_CODES } from '../../wire/errors.ts';
@@ -40,7 +41,7 @@ function describedMember(member: MemberView): DescribedMember {
     clientTags: Object.entries(member.clientTags).map(([key, value]) => ({ key, value })),
     taskOffsets: offsets(member.taskOffsets),
     taskEndOffsets: offsets(member.taskEndOffsets),
-    assignment: describedAssignment(member.assigned),
+    assignment: heldAssignment(member.assigned, member.pendingRevocation),
     targetAssignment: describedAssignment(member.target),
     isClassic: member.protocol === 'classic',
   };
@@ -53,18 +54,29 @@ function offsets(byTask: MemberView['taskOffsets']): DescribedMember['taskOffset
   }));
 }
 
+/** Like StreamsGroupDescribe, includes the tasks that the member is revoking. */
+export function heldAssignment(
+  assigned: TaskNames,
+  revoking: TaskNames | undefined,
+): DescribedMember['assignment'] {
+  const held = (role: keyof TaskNames) => [...assigned[role], ...(revoking?.[role] ?? [])];
+  return describedAssignment({
+    active: held('active'),
+    standby: held('standby'),
+    warmup: held('warmup'),
+  });
+}
+
 export function describedAssignment({
   active,
   standby,
   warmup,
 }: TaskNames): DescribedMember['assignment'] {
   const list = (names: readonly string[]) =>
-    Array.from(
-      Map.groupBy(names.map(parseTask), (task) => task.subtopologyId),
-      ([subtopologyId, tasks]) => ({
-        subtopologyId,
-        partitions: tasks.map((task) => task.partition),
-      }),
+    toTaskList(
+      names
+        .map(parseTask)
+        .map(({ subtopologyId, partition }) => ({ subtopologyId, partitions: [partition] })),
     );
   return { activeTasks: list(active), standbyTasks: list(standby), warmupTasks: list(warmup) };
 }

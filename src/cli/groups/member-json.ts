@@ -5,7 +5,7 @@ import type { ClassicGroupResponse, MemberRow } from '../../admin/api/types.ts';
 import type { MemberView, TaskNames } from '../../admin/views.ts';
 import type { DescribedGroup } from '../../client/admin.ts';
 import { nameMembers } from '../../history/member-names.ts';
-import { describedAssignment } from './described-state.ts';
+import { describedAssignment, heldAssignment } from './described-state.ts';
 
 type DescribedMember = DescribedGroup['members'][number];
 type ClassicMember = ClassicGroupResponse['assignment'][number];
@@ -85,7 +85,7 @@ function memberJson(member: KnownFields, name = member.memberId): MemberJson {
     active: assigned.active,
     standby: assigned.standby,
     assigned,
-    assignment: describedAssignment(assigned),
+    assignment: heldAssignment(assigned, member.pendingRevocation),
     target: target ?? null,
     targetAssignment: target === undefined ? null : describedAssignment(target),
     pendingRevocation: member.pendingRevocation ?? null,

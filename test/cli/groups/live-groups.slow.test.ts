@@ -118,6 +118,16 @@ describe('headgate groups against a coordinator', () => {
     ]);
   });
 
+  it('members shows a task on the member that is revoking it, but not in its target', async () => {
+    expect(await io.run('groups', 'members', 'orders', ...bootstrap())).to.equal(0);
+    expect(rows().map((row) => row.slice(-2))).to.deep.equal([
+      ['TASKS', 'TARGET'],
+      ['0_0 0_1', '0_0'],
+      ['-', '0_1'],
+      [''],
+    ]);
+  });
+
   it('describe and members include live state in --json only with --admin', async () => {
     const runJson = async (...args: readonly string[]) => {
       io.output = '';

@@ -167,7 +167,7 @@ describe('describeGroup()', () => {
     );
   });
 
-  it("includes each member's assignment, target assignment and task offsets", () => {
+  it("includes each member's assigned and revoking tasks, target assignment and task offsets", () => {
     const entry = entryOf(
       groupRecords({
         B: { memberEpoch: 2 },
@@ -187,8 +187,8 @@ describe('describeGroup()', () => {
           },
           pendingRevocation: {
             active: [{ subtopologyId: '0', partitions: [9], assignmentEpochs: [1] }],
-            standby: [],
-            warmup: [],
+            standby: [{ subtopologyId: '0', partitions: [8] }],
+            warmup: [{ subtopologyId: '1', partitions: [7] }],
           },
         },
       }),
@@ -217,9 +217,12 @@ describe('describeGroup()', () => {
           taskOffsets,
           taskEndOffsets: [],
           assignment: {
-            activeTasks: [{ subtopologyId: '0', partitions: [0, 1] }],
-            standbyTasks: [{ subtopologyId: '0', partitions: [2] }],
-            warmupTasks: [{ subtopologyId: '0', partitions: [3] }],
+            activeTasks: [{ subtopologyId: '0', partitions: [0, 1, 9] }],
+            standbyTasks: [{ subtopologyId: '0', partitions: [2, 8] }],
+            warmupTasks: [
+              { subtopologyId: '0', partitions: [3] },
+              { subtopologyId: '1', partitions: [7] },
+            ],
           },
           targetAssignment: {
             activeTasks: [{ subtopologyId: '0', partitions: [0] }],

@@ -39,6 +39,7 @@ type ResponseHelpers = {
   normalise(value: unknown, names: { hide(text: string): string }): Body;
   longTasks(tasks: unknown): readonly TaskIds[] | null;
   shortTasks(tasks: unknown): Body;
+  correctedAnswer(step: Step): unknown;
   differences(expected: unknown, actual: unknown, options: object): readonly object[];
 };
 
@@ -121,7 +122,8 @@ class RecordedTracePlayer {
       if (step.answer === undefined || actual === undefined) return;
       const countTasks = step['compareTasks'] === 'counts';
       const options = { countTasks, exactMessage: false };
-      for (const difference of this.#helpers.differences(step.answer, actual, options)) {
+      const expected = this.#helpers.correctedAnswer(step);
+      for (const difference of this.#helpers.differences(expected, actual, options)) {
         differences.push(
           `${index + 1} ${step.do} ${step['as'] ?? ''}: ${JSON.stringify(difference)}`,
         );
