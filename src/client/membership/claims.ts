@@ -38,3 +38,8 @@ export function isSubset(claims: Claims, other: Claims): boolean {
   for (const [id, { role }] of claims) if (other.get(id)?.role !== role) return false;
   return true;
 }
+
+/** Returns those of `claims` that `other` has in the same role. */
+export function intersect(claims: Claims, other: Claims): Claims {
+  return new Map([...claims].filter(([id, { role }]) => other.get(id)?.role === role));
+}

@@ -12,7 +12,11 @@ const SESSION_TIMEOUT_CONFIG = 'streams.session.timeout.ms';
 
 /** What the coordinator has on record for a member. */
 export type DescribedMember = {
+  /** It can include tasks that the member must revoke, but only if the member `isBehind`. */
   readonly assignment: WireAssignment;
+  readonly targetAssignment: WireAssignment;
+  /** Whether the member has yet to reach the epoch of the target assignment. */
+  readonly isBehind: boolean;
   readonly topology: DescribedTopology | null;
 };
 
@@ -76,8 +80,11 @@ export function coordinatorLink(
         const group = firstEntry(groups, 'StreamsGroupDescribe');
         throwIfError(group, action);
         const member = group.members.find((candidate) => candidate.memberId === memberId);
-        if (member !== undefined)
-          return { assignment: member.assignment, topology: group.topology };
+        if (member !== undefined) {
+          const { assignment, targetAssignment, memberEpoch } = member;
+          const isBehind = memberEpoch < group.assignmentEpoch;
+          return { assignment, targetAssignment, isBehind, topology: group.topology };
+        }
         const message = `Member ${memberId} was removed from group "${groupId}"`;
         throw new ClientError('rejected', message, { error: 'UNKNOWN_MEMBER_ID' });
       }),

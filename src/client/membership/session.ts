@@ -4,8 +4,14 @@ import { withTimeout } from '../../lib/with-timeout.ts';
 import type { RequestInput, ResponseOf } from '../../wire/apis.ts';
 import type { EndpointPartitions, MemberTask, ReplicaTask } from '../client-api.js';
 import { ClientError, isRetriable } from '../client-error.ts';
-import { type Claims, fromWireAssignment, isSubset, toWireAssignment } from './claims.ts';
-import type { CoordinatorLink } from './coordinator-link.ts';
+import {
+  type Claims,
+  fromWireAssignment,
+  intersect,
+  isSubset,
+  toWireAssignment,
+} from './claims.ts';
+import type { CoordinatorLink, DescribedMember } from './coordinator-link.ts';
 import type { MemberTopology } from './member-topology.ts';
 import type { OffsetReporter } from './offset-reporter.ts';
 import { type TaskCallbacks, TaskReconciler } from './task-reconciler.ts';
@@ -73,8 +79,10 @@ export class Session {
   /** When the current run of UNRELEASED_INSTANCE_ID responses began. */
   #unreleasedSinceMs: number | undefined;
   #statusDetails: readonly string[] = [];
-  /** When the first heartbeat since the last successful one was sent. */
+  /** When the first heartbeat since the last one with a certain assignment was sent. */
   #unconfirmedSinceMs: number | undefined;
+  /** Whether the assignment comes from a description that may hide a revocation. */
+  #mayMissRevocation = false;
   #failure: { readonly error: unknown } | undefined;
   #callbacksFinished: Promise<void> = Promise.resolve();
   #wake = () => {};
@@ -218,14 +226,15 @@ export class Session {
     this.#applyEndpoints(response);
     if (response.topologyDescriptionRequired) this.#options.onDescriptionRequired();
     let assigned = response.activeTasks === null ? this.#assigned : fromWireAssignment(response);
-    // Kafka sends an assignment only once, so it may have been in a response that was lost.
+    // Kafka 4.4.0 sends an assignment only once, so it may have been in a response that was lost.
     const mayBeLost = response.activeTasks === null && isRetry && !isJoining;
+    if (!mayBeLost) this.#mayMissRevocation = false;
     if (mayBeLost || topology.needsMatches(assigned, response.memberEpoch)) {
       const described = await link.describe(HEARTBEAT_TIMEOUT_MS);
       topology.setMatches(described.topology, response.memberEpoch);
-      if (mayBeLost) assigned = fromWireAssignment(described.assignment);
+      if (mayBeLost) assigned = this.#recoverAssignment(described);
     }
-    this.#unconfirmedSinceMs = undefined;
+    if (!this.#mayMissRevocation) this.#unconfirmedSinceMs = undefined;
     if (this.#state === 'ended') return 0;
     if (!this.#hasJoined) this.#options.onJoined();
     this.#hasJoined = true;
@@ -239,11 +248,27 @@ export class Session {
     return Math.max(0, sentMs + intervalMs - clock.monotonicMs());
   }
 
+  /**
+   * Takes the assignment from a description, which does not mark the tasks that must be revoked.
+   * While the member is behind the target's epoch, every heartbeat is therefore followed by a
+   * description, and the deadline of a revocation runs.
+   *
+   * The first time, the target may just have changed. A member that is still behind after another
+   * heartbeat gives up the tasks outside its target, because only a revocation holds its epoch back.
+   */
+  #recoverAssignment({ assignment, targetAssignment, isBehind }: DescribedMember): Claims {
+    const isStillBehind = isBehind && this.#mayMissRevocation;
+    this.#mayMissRevocation = isBehind;
+    const held = fromWireAssignment(assignment);
+    return isStillBehind ? intersect(held, fromWireAssignment(targetAssignment)) : held;
+  }
+
   #applyAssignment(assigned: Claims, reported: Claims, sentMs: number): void {
     const { clock, join, topology } = this.#options;
     const wasAcknowledged = isSubset(reported, this.#assigned);
     if (wasAcknowledged) this.#clearDeadline('revocation');
-    if (!isSubset(reported, assigned) && !this.#deadlines.has('revocation')) {
+    const mayRevoke = this.#mayMissRevocation || !isSubset(reported, assigned);
+    if (mayRevoke && !this.#deadlines.has('revocation')) {
       this.#setDeadline('revocation', sentMs, join.rebalanceTimeoutMs);
     }
     this.#assigned = assigned;

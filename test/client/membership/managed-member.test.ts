@@ -18,13 +18,22 @@ type Response = ResponseOf<'StreamsGroupHeartbeat'>;
 
 const INTERVAL_MS = 5_000;
 const rejected = (error: WireErrorName) => new ClientError('rejected', error, { error });
+const activeOnly = (partitions: readonly number[]) => ({
+  activeTasks: [{ subtopologyId: '0', partitions }],
+  standbyTasks: [],
+  warmupTasks: [],
+});
 
-/** Like Kafka, sends an assignment only on a join or a change, even if that response is lost. */
+/** Like Kafka 4.4.0, sends an assignment only on a join or a change, even if that response is lost. */
 class FakeLink implements CoordinatorLink {
   /** Each heartbeat as `epoch:[partitions]`. */
   readonly heartbeats: string[] = [];
   readonly timeoutsMs: number[] = [];
   partitions = [0, 1];
+  /** The description includes these partitions until a heartbeat reports none of them. */
+  revoking: readonly number[] = [];
+  /** A target that the member has not reached. */
+  target: readonly number[] | undefined;
   status: Response['status'] = [];
   /** Delays or fails the response after the heartbeat has been processed. */
   deliver = async () => {};
@@ -33,6 +42,8 @@ class FakeLink implements CoordinatorLink {
   heartbeat: CoordinatorLink['heartbeat'] = async ({ memberEpoch, activeTasks }, timeoutMs) => {
     this.timeoutsMs.push(timeoutMs);
     this.heartbeats.push(`${memberEpoch}:[${activeTasks?.[0]?.partitions ?? ''}]`);
+    if (!activeTasks?.[0]?.partitions?.some((each) => this.revoking.includes(each)))
+      this.revoking = [];
     const isNew = memberEpoch === 0 || this.partitions !== this.#lastSent;
     this.#lastSent = this.partitions;
     const response: Partial<Response> = {
@@ -40,17 +51,15 @@ class FakeLink implements CoordinatorLink {
       heartbeatIntervalMs: INTERVAL_MS,
       status: this.status,
       activeTasks: null,
-      ...(isNew && (await this.describe()).assignment),
+      ...(isNew && activeOnly(this.partitions)),
     };
     await this.deliver();
     return response as Response;
   };
   describe = async () => ({
-    assignment: {
-      activeTasks: [{ subtopologyId: '0', partitions: this.partitions }],
-      standbyTasks: [],
-      warmupTasks: [],
-    },
+    assignment: activeOnly([...this.partitions, ...this.revoking]),
+    targetAssignment: activeOnly(this.target ?? this.partitions),
+    isBehind: this.revoking.length > 0 || this.target !== undefined,
     topology: null,
   });
   sessionTimeoutMs = async () => 45_000;
@@ -209,6 +218,33 @@ describe('ManagedMember', () => {
     link.failNext(new ClientError('lost', 'closed'), 20);
     await expectEventAfter(INTERVAL_MS + 240_000, 'lost 0,1');
     expect(events).to.deep.equal(['revoked 1', 'lost 0,1']);
+  });
+
+  it('recovers a lost revocation from a description that includes the revoked task', async () => {
+    await join();
+    Object.assign(link, { partitions: [0], revoking: [1] });
+    link.failNext(new ClientError('lost', 'closed'));
+    await clock.advance(3 * INTERVAL_MS);
+    expect([events, link.heartbeats.at(-1)]).to.deep.equal([['revoked 1'], '1:[0]']);
+    await clock.advance(600_000);
+    expect(events).to.deep.equal(['revoked 1']);
+  });
+
+  it('gives up its tasks in time if the target hides a lost revocation', async () => {
+    await join();
+    Object.assign(link, { partitions: [0], revoking: [1], target: [0, 1] });
+    link.failNext(new ClientError('lost', 'closed'));
+    await expectEventAfter(INTERVAL_MS + 240_000, 'lost 0,1');
+  });
+
+  it('keeps its tasks if the target changes between a retry and the description', async () => {
+    await join();
+    link.target = [0];
+    link.failNext(new ClientError('lost', 'closed'));
+    await clock.advance(INTERVAL_MS + 1_000);
+    link.target = undefined;
+    await clock.advance(600_000);
+    expect(events).to.deep.equal([]);
   });
 
   for (const error of ['FENCED_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID', 'GROUP_ID_NOT_FOUND'] as const) {
