@@ -50,6 +50,18 @@ describe('diagnosis of inputs with different partition counts', () => {
     expect(observed.advice[0]).to.include('max.task.idle.ms=-1');
   });
 
+  it('names the unread partition of an input that has grown, and not the one with a commit', async () => {
+    const observed = await start(false);
+    observed.setLag({ 2: ['neverCommitted', 20] });
+    const partitions = observed.lag.sample('g')?.tasks[0]?.partitions ?? [];
+    const read = { ...partitions[0], committedOffset: 20, records: 0, waiting: 'none' };
+    Object.assign(partitions, [read, { ...partitions[0], topic: 'control', waiting: 'skipped' }]);
+    expect(observed.findings).to.deep.equal([
+      'info neverCommitted: 0_2 on orders-1-t1 has no committed offset and counts as 20 records behind in partition 2 of control',
+    ]);
+    expect(observed.advice[0]).to.match(/4\.5 without the Java library, restart its instances/);
+  });
+
   it('blames only an earlier Java library', async () => {
     const observed = await start(true);
     observed.setLag({ 2: ['stalled', 150] });

@@ -145,8 +145,15 @@ const neverCommitted: Wording = (first) => ({
   advice:
     first.severity === 'warning'
       ? `${firstCommitAdvice(first)}${silencing('noFirstCommit')}`
-      : 'With auto.offset.reset=latest, the application skips these records and commits after the next one arrives. Otherwise check that it is processing.',
+      : `With auto.offset.reset=latest, the application skips these records and commits after the next one arrives. Otherwise check that it is processing.${addedPartitionAdvice(first)}`,
 });
+
+/** A task that has committed in another input may not have noticed that this one has grown. */
+function addedPartitionAdvice({ partitions }: TaskLag): string {
+  return partitions.some(({ committedOffset }) => committedOffset !== null)
+    ? ' If the partition was added while the application ran Kafka Streams 4.5 without the Java library, restart its instances.'
+    : '';
+}
 
 function firstCommitAdvice(task: ExplainedTask): string {
   if (isInLoop(task)) return LOOP_ADVICE;
@@ -385,10 +392,19 @@ function knownRecords({ records, partitions }: TaskLag): number {
   return records ?? partitions.reduce((sum, each) => sum + (each.records ?? 0), 0);
 }
 
+/** The partitions that a finding about the task concerns. Those without a commit explain `neverCommitted`. */
+function waitingPartitions({ progress, partitions }: TaskLag): readonly PartitionLag[] {
+  const uncommitted = partitions.filter(
+    ({ committedOffset, records }) => committedOffset === null && records,
+  );
+  if (progress === 'neverCommitted' && uncommitted.length > 0) return uncommitted;
+  return partitions.filter(({ waiting }) => waiting !== 'skipped');
+}
+
 /** Names the partition with the most waiting records. */
 function behind(task: TaskLag, showsOffset = false): string {
   const { partitions } = task;
-  const waiting = partitions.filter((partition) => partition.waiting !== 'skipped');
+  const waiting = waitingPartitions(task);
   const [worst, next] = (waiting.length > 0 ? waiting : partitions).toSorted(
     (a, b) => (b.records ?? 0) - (a.records ?? 0),
   );
