@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
+import { ClientConnection } from '../../src/client/connection.ts';
 import type { RequestInput, ResponseOf } from '../../src/wire/apis.ts';
 import { ERROR_CODES } from '../../src/wire/errors.ts';
 import { FakeIo } from '../support/fake-io.ts';
@@ -59,6 +60,7 @@ describe('the readiness check of a migration', function () {
   async function startMember(
     { address, adminAddress }: TestInstance,
     groupId = 'app',
+    clientId = 'a',
   ): Promise<void> {
     group = new ScriptedGroup(
       { port: address.port, adminPort: adminAddress?.port ?? 0 },
@@ -68,7 +70,7 @@ describe('the readiness check of a migration', function () {
     const connect = () => WireClient.connect(address.port);
     member = new TransactionalMember({
       groupId,
-      clientId: 'a',
+      clientId,
       audit: group.audit,
       intervalMs: 20,
       connect,
@@ -125,6 +127,35 @@ describe('the readiness check of a migration', function () {
     // Under the first version of exactly-once, a commit has no member id.
     expect(await commitThrough(instance, {}, 2)).to.equal(ERROR_CODES.NONE);
     await group.reach('Hosted');
+  });
+
+  it('names direct mode as the remedy while a member asks for all topics, as with a source pattern', async () => {
+    await open();
+    const instance = await deployment.start();
+    await deployment.balanced();
+    const consumerId = 'a-StreamThread-1-consumer';
+    await startMember(instance, 'app', consumerId);
+    const checkAfter = async (
+      clientId: string,
+      topics: { name: string }[] | null,
+      version = 12,
+    ) => {
+      const connection = await ClientConnection.open(instance.address, { clientId });
+      await connection
+        .request('Metadata', { topics }, { version })
+        .finally(() => connection.close());
+      const io = new FakeIo();
+      const admin = `127.0.0.1:${instance.adminAddress?.port}`;
+      expect(await io.run('groups', 'migration', 'app', '--check', '--admin', admin)).to.equal(0);
+      return /Warning: .* Pattern .* direct mode.* Headgate\.allowPatterns/.test(io.output);
+    };
+    expect([
+      await checkAfter('b-StreamThread-1-consumer', null),
+      await checkAfter(consumerId, null),
+      await checkAfter(consumerId, [{ name: TOPIC }]),
+      await checkAfter(consumerId, null, 8),
+      await checkAfter(consumerId, [], 8),
+    ]).to.deep.equal([false, true, false, true, false]);
   });
 
   it('passes an idle member, even if an earlier transaction ends meanwhile', async () => {

@@ -37,7 +37,7 @@ export function addMigrationCommand(groups: Command, io: CommandIo): void {
         throw new CommandError(`The migration of group "${groupId}" is blocked`);
       if (check && status.hasUnequalInputs && !allowUnequalInputs) {
         throw new CommandError(
-          `Group "${groupId}" has inputs with different partition counts, which would stall tasks. Apply a remedy from the warning. If the application will use direct mode or max.task.idle.ms=-1, add --allow-unequal-inputs`,
+          `Group "${groupId}" has inputs with different partition counts, which would stall tasks before Kafka Streams 4.5. Apply a remedy from the warning. If the application will use direct mode, Kafka Streams 4.5 or max.task.idle.ms=-1, add --allow-unequal-inputs`,
         );
       }
     });

@@ -31,6 +31,7 @@ import {
   type RunDependencies,
   type RunResult,
 } from './migration-run.ts';
+import { PatternConsumers } from './pattern-consumers.ts';
 import { accessBlockers, rehearseTakeover } from './rehearsal.ts';
 import { RequestGate } from './request-gate.ts';
 import type { Blocker, MigrationAdmin, MigrationStatus } from './status.ts';
@@ -71,6 +72,7 @@ const OTHER_SHARD_COUNT =
  */
 export class Migrations implements GroupWatcher, MigrationAdmin {
   readonly observer: ClassicObserver;
+  readonly patternConsumers = new PatternConsumers();
   readonly gate: RequestGate;
   /** Called when a takeover or a hand-back ends. */
   onResult: (operation: Operation, outcome: 'completed' | 'aborted') => void = () => undefined;
@@ -220,6 +222,7 @@ export class Migrations implements GroupWatcher, MigrationAdmin {
       // A group takeover keeps the members' standbys, unless a config turns them off.
       settings: settings.group(groupId, ONE_STANDBY),
       allowsTakeovers,
+      patternConsumers: this.patternConsumers,
       blockers: this.blockers(groupId),
     };
     if (group !== undefined && (group.members.size > 0 || !upstream?.members.length))

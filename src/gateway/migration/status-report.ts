@@ -16,6 +16,7 @@ import {
   policyBlockers,
 } from './blockers.ts';
 import { DEFAULT_TIMEOUTS, type ObservedMember } from './classic-observer.ts';
+import type { PatternConsumers } from './pattern-consumers.ts';
 import { assignedInputs } from './rehearsal.ts';
 import type { Blocker, MigrationMember, MigrationStatus } from './status.ts';
 
@@ -24,6 +25,7 @@ type Context = Pick<MigrationStatus, 'groupId' | 'policy' | 'blockers'> & {
   readonly settings: GroupSettings;
   /** Whether the server applies a takeover timeout. */
   readonly allowsTakeovers: boolean;
+  readonly patternConsumers: Pick<PatternConsumers, 'has'>;
 };
 
 const NOT_STREAMS = groupBlocker(
@@ -37,6 +39,8 @@ const TAGS_WARNING =
   'The members have client tags, which do not affect standby placement until the application runs in direct mode, unless you set streams.rack.aware.assignment.tags for the group.';
 const STATIC_WARNING =
   'The group has static members. Kafka Streams 4.2 and 4.3 do not start with both group.instance.id and group.protocol=streams.';
+const PATTERN_WARNING =
+  'The members ask for all topics, so the application has a Pattern as a source. Through the gateway, it does not start with group.protocol=streams. Restart the instances in direct mode instead, and call Headgate.allowPatterns(properties, topology). Or list the topics, and deploy that version first.';
 export const UNEQUAL_INPUTS_REMEDIES =
   "Use direct mode, whose Java library reads all partitions. Or give the subtopology's inputs the same partition count, or set max.task.idle.ms=-1 in the application, which then no longer orders its inputs by time. With that setting, auto.offset.reset must be earliest or latest.";
 const NO_MEMBERS = 'The group has no members, so the application can start with either protocol.';
@@ -98,10 +102,11 @@ export function* upstreamGroupStatus(
 
 /** Describes what may go wrong, depending on facts that the gateway cannot see. */
 function takeoverWarnings({ members }: Inspection, context: Context): readonly string[] {
-  const { settings } = context;
+  const { settings, patternConsumers } = context;
   const hasStandbys = members.some(({ assignment }) => assignment.standbyTasks.length > 0);
   const hasTags = members.some(({ subscription }) => subscription.clientTags.length > 0);
   return [
+    ...(members.some((member) => patternConsumers.has(member)) ? [PATTERN_WARNING] : []),
     ...(hasStandbys && settings.numStandbyReplicas === 0 ? [STANDBY_WARNING] : []),
     ...(hasTags && settings.rackAwareAssignmentTags.length === 0 ? [TAGS_WARNING] : []),
     ...(members.some(({ instanceId }) => instanceId !== null) ? [STATIC_WARNING] : []),
@@ -133,7 +138,7 @@ function unequalInputWarnings({ members, blockers }: Inspection): readonly strin
     .filter(([, counts]) => new Set(counts.values()).size > 1)
     .map(([subtopologyId, counts]) => {
       const pairs = truncateList([...counts].map(([topic, count]) => `${topic}=${count}`));
-      return `Subtopology ${subtopologyId} reads topics with different partition counts (${pairs}). Under the streams protocol, Kafka's client stalls each task whose partition one of them lacks. ${UNEQUAL_INPUTS_REMEDIES} Topics that are joined, or reused as a changelog, need the same count in any case.`;
+      return `Subtopology ${subtopologyId} reads topics with different partition counts (${pairs}). Under the streams protocol, Kafka's client before 4.5 stalls each task whose partition one of them lacks. ${UNEQUAL_INPUTS_REMEDIES} Topics that are joined, or reused as a changelog, need the same count in any case. Kafka Streams 4.5 does not stall, but without direct mode it needs a restart after the narrower topic has grown.`;
     });
 }
 

@@ -59,7 +59,14 @@ function statusWith(
         ...group,
       },
       new Map([['m', { ...OBSERVED, ...observed }]]),
-      { groupId: 'g', policy: 'upgrade', settings, allowsTakeovers, blockers: [] },
+      {
+        groupId: 'g',
+        policy: 'upgrade',
+        settings,
+        allowsTakeovers,
+        patternConsumers: { has: () => false },
+        blockers: [],
+      },
     ),
   );
 }
@@ -136,6 +143,7 @@ describe('the readiness of a classic group', () => {
     });
     expect(warnings({ memberAssignment })).to.include('different partition counts (in=2, table=1)');
     expect(warnings({ memberAssignment })).to.match(/idle.ms=-1.* earliest or latest/);
+    expect(warnings({ memberAssignment })).to.match(/before 4\.5 stalls.* restart after/);
     expect(statusWith({ member: { memberAssignment } })).to.deep.include({
       blockers: [],
       hasUnequalInputs: true,
