@@ -13,6 +13,7 @@ import { defineScenarios, type Scenario } from './scenarios.ts';
 import {
   CLASSIC,
   GROWN_INPUT,
+  GROWN_NARROW_INPUT,
   resetPolicies,
   unequalInputs,
   WITHOUT_LIBRARY,
@@ -63,7 +64,7 @@ extendedSuite('unequal inputs and cogroups', function () {
         unequalInputs(`unequal-${version}`, index === 0),
         resetPolicies(`reset-${version}`),
         cogroup(`cogroup-${version}`),
-        ...(index === 0 ? [GROWN_INPUT, WITHOUT_LIBRARY] : []),
+        ...(index === 0 ? [GROWN_INPUT, GROWN_NARROW_INPUT, WITHOUT_LIBRARY] : []),
       ];
       defineScenarios(scenarios, () => cluster(index));
     });

@@ -146,6 +146,26 @@ export const GROWN_INPUT: Scenario = {
   },
 };
 
+/** No task moves, so nothing but the growth makes the client look at its partitions again. */
+export const GROWN_NARROW_INPUT: Scenario = {
+  id: 'narrow',
+  title: 'reads the partitions that the narrower input gains while every task keeps its owner',
+  options: {
+    ...EOS,
+    shape: 'merge',
+    in2: 'narrow-in2',
+    config: { ...EOS.config, 'metadata.max.age.ms': 5_000 },
+  },
+  async run(app) {
+    const inputs = await startOnUnequalInputs(app, ['a']);
+    await inputs.expectOutput();
+    await app.settled(1);
+    await inputs.grow(`${app.input}2`, 4);
+    await inputs.write();
+    await inputs.expectOutput();
+  },
+};
+
 export const WITHOUT_LIBRARY: Scenario = {
   id: 'stall',
   title: 'fails the readiness check, names the cause of the stall, and runs with the remedy',
