@@ -162,6 +162,17 @@ final class LinkageCheckTest {
     assertStops(Configure.class, "ConsumerWrapper.added", "StreamThread.lastCommitMs of type long");
   }
 
+  @ParameterizedTest
+  @CsvSource({
+    "nodeToSourcePatterns, InternalTopologyBuilder.nodeToSourcePatterns",
+    "updateSourceTopics, ProcessorTopology.updateSourceTopics(Map)",
+  })
+  void needsTheNamesForPatternsOnlyToAllowThem(String name, String expected) throws Exception {
+    rename(name);
+    assertEquals(1, run(CreateApplication.class).size());
+    assertStops(AllowPatterns.class, "Source patterns cannot run with Kafka 4.5.0", expected);
+  }
+
   @Test
   void needsNoOptionalDependency() throws Exception {
     String optional = "(org/rocksdb|com/fasterxml|com/github/luben|net/jpountz|org/xerial)/.*";
@@ -302,6 +313,15 @@ final class LinkageCheckTest {
       StreamsBuilder builder = new StreamsBuilder();
       builder.stream("input");
       new KafkaStreams(builder.build(), properties).close(Duration.ofSeconds(30));
+      return null;
+    }
+  }
+
+  public static final class AllowPatterns extends Start {
+    @Override
+    public Void call() {
+      configure();
+      Headgate.allowPatterns(properties, new StreamsBuilder().build());
       return null;
     }
   }

@@ -48,7 +48,8 @@ final class UnknownOverloadsTest extends RoutedClients {
             () -> false,
             () -> {},
             TOPOLOGY_EPOCH,
-            stores);
+            stores,
+            null);
     for (Router each : List.of(ofConsumer, new ProducerRouter(client, member, SERVERS, true))) {
       for (Method method : Overloads.class.getMethods()) {
         assertEquals(method.getName() + "!", each.invoke(null, method, new Object[] {'!'}));
