@@ -11,6 +11,7 @@ import {
   encodeRequestFrame,
   encodeResponseFrame,
 } from '../../src/wire/headers.ts';
+import { takeAddedPartitions } from '../support/gateway/direct-frames.ts';
 import { PARTITIONS, streamsJoin } from '../support/migration/scripted-members.ts';
 import type { WireClient } from '../support/server/wire-client.ts';
 import { waitFor } from '../support/wait-for.ts';
@@ -222,7 +223,11 @@ export async function exchange(client: WireClient, fields: Heartbeat, tags: Buff
   expect(response.errorCode, response.errorMessage ?? 'heartbeat').to.equal(0);
   return {
     response,
-    fields: taggedFields(frame, encodeResponseFrame(HEARTBEAT, 1, 1, response)),
+    // The added partitions accompany each assignment, whose timing the probes do not control.
+    fields: taggedFields(
+      takeAddedPartitions(frame).rest,
+      encodeResponseFrame(HEARTBEAT, 1, 1, response),
+    ),
     bytes: { request: request.toString('hex'), response: frame.toString('hex') },
   };
 }

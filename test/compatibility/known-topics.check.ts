@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Group } from '../../machines/model/group.ts';
-import type { OffsetsDigest } from '../../machines/model/known-topics.ts';
+import type { KnownTopic, OffsetsDigest } from '../../machines/model/known-topics.ts';
 import { UNKNOWN_TOPIC_ID } from '../../machines/model/topics.ts';
 import { summarizeCommits } from '../../src/gateway/group-commits.ts';
 import { formatHostPort, type HostPort } from '../../src/lib/host-port.ts';
@@ -19,6 +19,10 @@ import { waitFor } from '../support/wait-for.ts';
 const LOST = 'A changelog was deleted';
 
 for (const store of ['level', 'kafka']) extended(() => describeStore(store), store === 'kafka');
+
+function asInRelease({ firstAddedPartition: _, ...topic }: KnownTopic): KnownTopic {
+  return topic;
+}
 
 function describeStore(store: string): void {
   describe(`the known topics of a group, with store=${store} and the last release`, () => {
@@ -104,7 +108,10 @@ function describeStore(store: string): void {
       await withRelease(run);
       const { loaded } = await upgrade();
       expect(loaded?.groupEpoch).to.be.above(stopped?.groupEpoch ?? Infinity);
-      expect(loaded?.knownTopics.topics).to.deep.equal(stopped?.knownTopics.topics);
+      // The release skips the first added partition, and so omits it from the record that it writes.
+      const topics = stopped?.knownTopics.topics ?? [];
+      expect(topics.find(({ name }) => name === 'in')?.firstAddedPartition).to.be.above(0);
+      expect(loaded?.knownTopics.topics).to.deep.equal(topics.map(asInRelease));
       expect(loaded?.previousTopology).to.deep.equal(stopped?.previousTopology);
     });
 
@@ -167,7 +174,7 @@ function describeStore(store: string): void {
       await withRelease(reset);
       const { loaded } = await upgrade(['in']);
       const topics = stopped?.knownTopics.topics.map((topic) =>
-        topic.name === CHANGELOG ? { ...topic, topicId: UNKNOWN_TOPIC_ID } : topic,
+        topic.name === CHANGELOG ? { ...topic, topicId: UNKNOWN_TOPIC_ID } : asInRelease(topic),
       );
       expect(loaded?.knownTopics).to.deep.equal({
         ...stopped?.knownTopics,

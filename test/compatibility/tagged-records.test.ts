@@ -152,6 +152,29 @@ const CASES = {
     key: METADATA_KEY,
     value: bytes(EPOCH_AND_HASH, '02 904e 05 01 01 00 00 00', '934e 0a 01 ffffffffffffffff 00'),
   },
+  'a group that knows the first added partition of an input': {
+    record: {
+      type: 'groupMetadata',
+      groupId: 'g',
+      value: {
+        ...METADATA,
+        knownTopics: {
+          topics: [
+            { name: 'a', topicId: TOPIC_ID, isLost: false, acceptedUntilMs: 0, firstAddedPartition: 4 },
+          ],
+          offsetsAtStop: null,
+          rejoinedAtMs: null,
+        },
+      },
+    },
+    key: METADATA_KEY,
+    value: bytes(
+      EPOCH_AND_HASH,
+      '01 904e 27 01',
+      `02 0261 ${TOPIC_ID_BYTES} 00 0000000000000000 01 00 04 00000004`,
+      '00 00 00',
+    ),
+  },
   "a group with its application's defaults": {
     record: {
       type: 'groupMetadata',

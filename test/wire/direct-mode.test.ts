@@ -95,29 +95,41 @@ describe('the tagged field of direct mode', () => {
       instanceId: 'headgate-shard-1',
     }));
     for (const identity of [...identities, 'keep'] as const) {
-      const frame = withHeartbeatFields(plain, identity);
+      const frame = withHeartbeatFields(plain, { identity });
       expect(frame.readInt32BE()).to.equal(frame.length - 4);
       expect([readLentIdentity(frame), decode(frame)]).to.deep.equal([identity, decode(plain)]);
     }
+  });
+
+  it('carries the added partitions before the other fields, in the order of the tags', () => {
+    const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
+    const frame = withHeartbeatFields(plain, {
+      identity: 'keep',
+      movableStores: ['s'],
+      addedPartitions: ['a=4', 'b=12'],
+    });
+    expect(frame.subarray(plain.length - 1).toString('hex')).to.equal(
+      ['03', '8b4e08', '613d342c623d3132', '8c4e0173', '904e00'].join(''),
+    );
   });
 
   it('appends a byte to a drain in progress only if its tasks are protected', () => {
     const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
     const drains = [{ state: 'draining' }, { state: 'draining', isProtected: true }] as const;
     expect(
-      drains.map((drain) => withHeartbeatFields(plain, undefined, drain).subarray(plain.length)),
+      drains.map((drain) => withHeartbeatFields(plain, { drain }).subarray(plain.length)),
     ).to.deep.equal([Buffer.of(0x8f, 0x4e, 1, 0), Buffer.of(0x8f, 0x4e, 2, 0, 1)]);
   });
 
   it('carries the result of a drain before the loan, or alone', () => {
     const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
     expect(
-      withHeartbeatFields(plain, 'keep', { state: 'safe' }).subarray(plain.length - 1),
+      withHeartbeatFields(plain, { identity: 'keep', drain: { state: 'safe' } }).subarray(plain.length - 1),
     ).to.deep.equal(Buffer.of(2, 0x8f, 0x4e, 1, 1, 0x90, 0x4e, 0));
     const refusal = { state: 'refused', message: 'é'.repeat(200) } as const;
     for (const drain of [{ state: 'draining' } as const, refusal]) {
       for (const identity of [undefined, { generationId: 2, memberId: 'm', instanceId: 'i' }]) {
-        const frame = withHeartbeatFields(plain, identity, drain);
+        const frame = withHeartbeatFields(plain, { identity, drain });
         expect(readDrainResponse(frame)).to.deep.equal({ drain, identity });
         expect(decodeUpstreamResponse('StreamsGroupHeartbeat', 1, frame.subarray(4))).to.include({
           memberEpoch: 3,

@@ -54,9 +54,9 @@ const CONFLICT_TEXT = 'Another group has taken this group id in the upstream clu
 
 /**
  * Adds direct mode to the StreamsGroupHeartbeat handler: it lends the placeholder's identity, answers
- * a request for a drain, names the movable stores and the added partitions, and holds back a response that grants an active task while a commit of its
- * previous owner can still be accepted. The new owner would otherwise restore its state before that
- * commit.
+ * a request for a drain, names the movable stores and the added partitions, and holds back a response
+ * that grants an active task while a commit of its previous owner can still be accepted. The new owner
+ * would otherwise restore its state before that commit.
  */
 export function directHeartbeats(deps: DirectHeartbeatsDependencies, next: Handler): Handler {
   const { loans, cutOffGroups } = deps;

@@ -4,6 +4,8 @@ import { array, bool, i16, i32, i64, message, str, struct, uuid } from '../schem
 export const OFFSET_FETCH_GROUP_ERROR_SINCE = 2;
 /** From this version, the request has a list of groups. */
 export const OFFSET_FETCH_GROUPS_SINCE = 8;
+/** From this version, the request of a member has its id and epoch. */
+export const OFFSET_FETCH_MEMBER_SINCE = 9;
 /** The last OffsetFetch version that takes a single group. Every supported broker accepts it. */
 export const SINGLE_GROUP_FETCH_MAX = OFFSET_FETCH_GROUPS_SINCE - 1;
 

@@ -2,6 +2,7 @@ import { extendedSuite } from '../../support/extended.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { type Broker, useCluster } from '../direct/use-cluster.ts';
+import { defaultGrowthTests } from './growth-cases.ts';
 import {
   expectNoRefusal,
   expectRefusal,
@@ -52,7 +53,8 @@ describe('real applications that would lose state, on Kafka 4.4.0', () => {
   const site = useSite(brokerOf('4.4.0'));
   // A deleted changelog fails differently under each guarantee.
   const both = refusalTest(site, RUNNING_GROUP_REFUSAL, 1);
-  describe('in one variant', () => concurrently([...everyScenario(site, 0), both]));
+  describe('in one variant', () =>
+    concurrently([...everyScenario(site, 0), both, ...defaultGrowthTests(site)]));
   extendedSuite('in the other variants', () => {
     const tests = [1, 2, 3].flatMap((pass) => everyScenario(site, pass));
     concurrently(tests.filter(({ title }) => title !== both.title));

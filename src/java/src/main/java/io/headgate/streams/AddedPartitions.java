@@ -3,6 +3,7 @@ package io.headgate.streams;
 import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.Map;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.OffsetFetchResponseData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
@@ -18,9 +19,12 @@ final class AddedPartitions {
   /** The first added partition of each input, which need not exist yet. */
   private final Map<String, Integer> firstByTopic = new HashMap<>();
 
-  /** The field has entries such as {@code orders-in=4}, joined by commas. */
+  /**
+   * Reads entries such as {@code orders-in=4}, joined by commas. A response that revokes all tasks
+   * has none, and changes nothing, because one of those tasks may still be fetching its offsets.
+   */
   void received(StreamsGroupHeartbeatResponseData response) {
-    if (response.errorCode() != Errors.NONE.code() || response.activeTasks() == null) {
+    if (response.activeTasks() == null || response.activeTasks().isEmpty()) {
       return;
     }
     firstByTopic.clear();
@@ -34,9 +38,21 @@ final class AddedPartitions {
     }
   }
 
-  /** From version 10 on, a response has only the ids of its topics, and the request has both. */
+  /**
+   * Completes a response of any version. Before version 8, it has no list of groups. From version
+   * 10 on, it has only the ids of its topics, and the request's data has their names too.
+   */
   void complete(OffsetFetchRequestData request, OffsetFetchResponseData response) {
-    Map<Object, String> names = new HashMap<>();
+    for (var topic : response.topics()) {
+      for (var partition : topic.partitions()) {
+        if (partition.committedOffset() < 0
+            && partition.errorCode() == Errors.NONE.code()
+            && isAdded(topic.name(), partition.partitionIndex())) {
+          partition.setCommittedOffset(0);
+        }
+      }
+    }
+    Map<Uuid, String> names = new HashMap<>();
     for (var group : request.groups()) {
       if (group.topics() != null) {
         group.topics().forEach(topic -> names.put(topic.topicId(), topic.name()));
@@ -45,15 +61,18 @@ final class AddedPartitions {
     for (var group : response.groups()) {
       for (var topic : group.topics()) {
         String name = topic.name().isEmpty() ? names.get(topic.topicId()) : topic.name();
-        int first = firstByTopic.getOrDefault(name, Integer.MAX_VALUE);
         for (var partition : topic.partitions()) {
-          boolean lacksCommit =
-              partition.errorCode() == Errors.NONE.code() && partition.committedOffset() < 0;
-          if (lacksCommit && partition.partitionIndex() >= first) {
+          if (partition.committedOffset() < 0
+              && partition.errorCode() == Errors.NONE.code()
+              && isAdded(name, partition.partitionIndex())) {
             partition.setCommittedOffset(0);
           }
         }
       }
     }
+  }
+
+  private boolean isAdded(String topic, int partition) {
+    return partition >= firstByTopic.getOrDefault(topic, Integer.MAX_VALUE);
   }
 }

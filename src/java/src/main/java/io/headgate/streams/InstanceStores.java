@@ -1,6 +1,7 @@
 package io.headgate.streams;
 
 import io.headgate.streams.stores.GlobalCheck;
+import io.headgate.streams.stores.GlobalPartitions;
 import io.headgate.streams.stores.LocalCopies;
 import io.headgate.streams.stores.StoreSurvey;
 import java.lang.ref.WeakReference;
@@ -15,7 +16,9 @@ final class InstanceStores {
   private static final Map<Object, WeakReference<InstanceStores>> INSTANCES = new WeakHashMap<>();
 
   /** Kafka Streams creates the global consumer and then the stream threads, on one thread. */
-  private static final ThreadLocal<Consumer<byte[], byte[]>> GLOBAL_CONSUMER = new ThreadLocal<>();
+  private static final ThreadLocal<Global> GLOBAL = new ThreadLocal<>();
+
+  private record Global(Consumer<byte[], byte[]> consumer, GlobalPartitions partitions) {}
 
   final StoreReport report;
   final LocalCopies copies;
@@ -44,18 +47,21 @@ final class InstanceStores {
             groupId,
             state.guarantee(isExactlyOnce),
             report::isMovable);
-    Consumer<byte[], byte[]> global = GLOBAL_CONSUMER.get();
-    GLOBAL_CONSUMER.remove();
+    Global global = GLOBAL.get();
+    GLOBAL.remove();
     if (global != null && state.hasGlobalStores()) {
-      GlobalCheck check = new GlobalCheck(copies, global);
-      FetchInternals.listen(global, check);
+      global.partitions.stampIn(copies);
+      GlobalCheck check = new GlobalCheck(copies, global.consumer);
+      FetchInternals.listen(global.consumer, check);
       check.run();
     }
   }
 
-  static Consumer<byte[], byte[]> awaitThreads(Consumer<byte[], byte[]> globalConsumer) {
-    GLOBAL_CONSUMER.set(globalConsumer);
-    return globalConsumer;
+  /** Returns the consumer for the global thread, and keeps it for the first stream thread. */
+  static Consumer<byte[], byte[]> wrapGlobal(Consumer<byte[], byte[]> consumer) {
+    GlobalPartitions partitions = new GlobalPartitions(consumer, StateInternals::globalTopology);
+    GLOBAL.set(new Global(consumer, partitions));
+    return StateInternals.follow(consumer, partitions);
   }
 
   /** Guards the restorations of the stream thread that the calling thread is creating. */
