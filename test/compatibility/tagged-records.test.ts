@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { REJOINS_ENDED } from '../../machines/model/known-topics.ts';
+import { KNOWN_TOPICS_MAX, REJOINS_ENDED } from '../../machines/model/known-topics.ts';
+import { RECORD_BYTES_MAX } from '../../machines/topology/topology-size.ts';
 import { decodeRecord, encodeRecord } from '../../src/wire/records/group-record.ts';
 
 const bytes = (...parts: string[]) => Buffer.from(parts.join('').replaceAll(' ', ''), 'hex');
@@ -235,5 +236,20 @@ describe('the record of a group that release 0.10.0 has marked as reset', () => 
   it('is read without that mark', () => {
     const value = bytes(EPOCH_AND_HASH, '01 904e 05 01', '01 00 01 00');
     expect(decodeRecord(METADATA_KEY, value)).to.deep.equal(rejoinedAt(null));
+  });
+});
+
+describe('the record of a group with the most known topics', () => {
+  it('fits with the longest names and every field', () => {
+    const topic = { name: 'x'.repeat(249), topicId: TOPIC_ID };
+    const most = <T>(entry: T): T[] => Array(KNOWN_TOPICS_MAX).fill(entry);
+    const knownTopics = {
+      topics: most({ ...topic, isLost: true, acceptedUntilMs: 1, firstAddedPartition: 1 }),
+      offsetsAtStop: most({ ...topic, digest: 1n, partitions: 1 }),
+      rejoinedAtMs: 1,
+    };
+    const value = { ...METADATA, knownTopics };
+    const record = encodeRecord({ type: 'groupMetadata', groupId: 'g', value });
+    expect(record.value?.length).to.be.below(RECORD_BYTES_MAX);
   });
 });
