@@ -25,6 +25,7 @@ export type GrowthCase = {
   check(app: RoundApplication): Promise<void>;
 };
 
+/** No key of a round belongs to partition 3, so it stays idle. */
 const ADDED = [2, 3];
 const PROBE = 'probe';
 /** Headgate refreshes its metadata twice in this time. */
@@ -51,7 +52,7 @@ function grow(app: RoundApplication, topic = app.input): Promise<unknown> {
   return app.cluster.client.call('addPartitions', { topic, count: 4 });
 }
 
-/** Writes a round, of which each added partition must get a record. */
+/** Writes a round, of which an added partition must get records. */
 async function writeToAdded(app: RoundApplication, value: string, topic = app.input) {
   const ends = async () => (await app.cluster.client.call('endOffsets', { topic })) as number[];
   const before = await app.waitFor(`the growth of ${topic}`, async () => {
@@ -59,8 +60,7 @@ async function writeToAdded(app: RoundApplication, value: string, topic = app.in
     return offsets.length === 4 && offsets;
   });
   await app.write([value], { topic });
-  const after = await ends();
-  expect(ADDED.filter((partition) => after[partition] !== before[partition])).to.deep.equal(ADDED);
+  expect((await ends())[2], 'the end of partition 2').to.be.above(before[2] ?? Infinity);
 }
 
 /** Starts an instance, and writes probes until it has a position in every partition. */
