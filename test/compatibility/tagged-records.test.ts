@@ -161,7 +161,13 @@ const CASES = {
         ...METADATA,
         knownTopics: {
           topics: [
-            { name: 'a', topicId: TOPIC_ID, isLost: false, acceptedUntilMs: 0, firstAddedPartition: 4 },
+            {
+              name: 'a',
+              topicId: TOPIC_ID,
+              isLost: false,
+              acceptedUntilMs: 0,
+              firstAddedPartition: 4,
+            },
           ],
           offsetsAtStop: null,
           rejoinedAtMs: null,

@@ -124,7 +124,9 @@ describe('the tagged field of direct mode', () => {
   it('carries the result of a drain before the loan, or alone', () => {
     const plain = encodeResponseFrame('StreamsGroupHeartbeat', 1, 7, { memberEpoch: 3 });
     expect(
-      withHeartbeatFields(plain, { identity: 'keep', drain: { state: 'safe' } }).subarray(plain.length - 1),
+      withHeartbeatFields(plain, { identity: 'keep', drain: { state: 'safe' } }).subarray(
+        plain.length - 1,
+      ),
     ).to.deep.equal(Buffer.of(2, 0x8f, 0x4e, 1, 1, 0x90, 0x4e, 0));
     const refusal = { state: 'refused', message: 'é'.repeat(200) } as const;
     for (const drain of [{ state: 'draining' } as const, refusal]) {

@@ -2,7 +2,6 @@ import { extendedSuite } from '../../support/extended.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { type Broker, useCluster } from '../direct/use-cluster.ts';
-import { defaultGrowthTests } from './growth-cases.ts';
 import {
   expectNoRefusal,
   expectRefusal,
@@ -12,6 +11,7 @@ import {
   RUNNING_GROUP_REFUSAL,
   STOPPED_GROUP_REFUSAL,
 } from './expectations.ts';
+import { defaultGrowthTests } from './growth-cases.ts';
 import { everyKey } from './round-application.ts';
 import { READ_REPARTITION } from './scenarios.ts';
 import { type ConcurrentTest, concurrently, type Site, useSite } from './site.ts';

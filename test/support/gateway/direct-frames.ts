@@ -40,7 +40,8 @@ export function withTaggedFields(frame: Buffer, fields: readonly Buffer[]): Buff
 /** Returns the text of a response's field of added partitions, and the response without that field. */
 export function takeAddedPartitions(response: Buffer): { text?: string; rest: Buffer } {
   const start = response.lastIndexOf(ADDED_PARTITIONS_TAG);
-  if (start < 1 || start + ADDED_PARTITIONS_TAG.length >= response.length) return { rest: response };
+  if (start < 1 || start + ADDED_PARTITIONS_TAG.length >= response.length)
+    return { rest: response };
   const reader = new Reader(response, start + ADDED_PARTITIONS_TAG.length);
   const size = reader.uvarint();
   const end = reader.offset + size;
