@@ -12,8 +12,8 @@ import org.apache.kafka.common.protocol.Errors;
 /**
  * Gives the offset 0 to each added partition of an input that has no commit, so that {@code
  * auto.offset.reset=latest} skips none of its records. Headgate names those partitions with each
- * assignment, because the brokers answer the fetch of the offsets. Only the network thread uses this
- * class.
+ * assignment, because the brokers answer the fetch of the offsets. Only the network thread uses
+ * this class.
  */
 final class AddedPartitions {
   /** The first added partition of each input, which need not exist yet. */

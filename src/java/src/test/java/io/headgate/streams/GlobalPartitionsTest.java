@@ -69,7 +69,8 @@ class GlobalPartitionsTest {
       for (String topic : TOPICS) {
         List<Integer> indexes = IntStream.range(0, count).boxed().toList().reversed();
         updatePartitions(
-            topic, indexes.stream().map(i -> new PartitionInfo(topic, i, null, null, null)).toList());
+            topic,
+            indexes.stream().map(i -> new PartitionInfo(topic, i, null, null, null)).toList());
         Map<TopicPartition, Long> zeros =
             indexes.stream().collect(Collectors.toMap(i -> new TopicPartition(topic, i), _ -> 0L));
         updateBeginningOffsets(zeros);
@@ -204,7 +205,17 @@ class GlobalPartitionsTest {
     byte[] valueBytes = value.getBytes(StandardCharsets.UTF_8);
     consumer.addRecord(
         new ConsumerRecord<>(
-            TABLE, partition, 0, 1, TimestampType.CREATE_TIME, 0, 0, keyBytes, valueBytes, new RecordHeaders(), Optional.empty()));
+            TABLE,
+            partition,
+            0,
+            1,
+            TimestampType.CREATE_TIME,
+            0,
+            0,
+            keyBytes,
+            valueBytes,
+            new RecordHeaders(),
+            Optional.empty()));
   }
 
   private Object row(String key) {

@@ -112,7 +112,9 @@ public final class GlobalPartitions {
         .collect(Collectors.toSet());
   }
 
-  /** Returns nothing while the metadata lacks the topic, because the global thread must not wait. */
+  /**
+   * Returns nothing while the metadata lacks the topic, because the global thread must not wait.
+   */
   private List<PartitionInfo> cachedPartitions(String topic) {
     try {
       return consumer.partitionsFor(topic, Duration.ZERO);
