@@ -6,6 +6,7 @@ import java.util.Map;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.OffsetFetchResponseData;
+import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseTopics;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.Errors;
 
@@ -38,41 +39,38 @@ final class AddedPartitions {
     }
   }
 
-  /**
-   * Completes a response of any version. Before version 8, it has no list of groups. From version
-   * 10 on, it has only the ids of its topics, and the request's data has their names too.
-   */
+  /** Before version 8, a response has topics instead of groups. */
   void complete(OffsetFetchRequestData request, OffsetFetchResponseData response) {
     for (var topic : response.topics()) {
-      for (var partition : topic.partitions()) {
-        if (partition.committedOffset() < 0
-            && partition.errorCode() == Errors.NONE.code()
-            && isAdded(topic.name(), partition.partitionIndex())) {
-          partition.setCommittedOffset(0);
+      for (var each : topic.partitions()) {
+        if (each.committedOffset() < 0
+            && isAdded(topic.name(), each.partitionIndex(), each.errorCode())) {
+          each.setCommittedOffset(0);
         }
       }
     }
+    // From version 10 on, a response has only the ids of its topics. The request has both.
     Map<Uuid, String> names = new HashMap<>();
     for (var group : request.groups()) {
       if (group.topics() != null) {
         group.topics().forEach(topic -> names.put(topic.topicId(), topic.name()));
       }
     }
-    for (var group : response.groups()) {
-      for (var topic : group.topics()) {
-        String name = topic.name().isEmpty() ? names.get(topic.topicId()) : topic.name();
-        for (var partition : topic.partitions()) {
-          if (partition.committedOffset() < 0
-              && partition.errorCode() == Errors.NONE.code()
-              && isAdded(name, partition.partitionIndex())) {
-            partition.setCommittedOffset(0);
-          }
-        }
+    response.groups().forEach(group -> group.topics().forEach(topic -> complete(topic, names)));
+  }
+
+  private void complete(OffsetFetchResponseTopics topic, Map<Uuid, String> names) {
+    String name = topic.name().isEmpty() ? names.get(topic.topicId()) : topic.name();
+    for (var each : topic.partitions()) {
+      if (each.committedOffset() < 0 && isAdded(name, each.partitionIndex(), each.errorCode())) {
+        each.setCommittedOffset(0);
       }
     }
   }
 
-  private boolean isAdded(String topic, int partition) {
-    return partition >= firstByTopic.getOrDefault(topic, Integer.MAX_VALUE);
+  /** A partition with an error keeps it, because the partition may have a commit. */
+  private boolean isAdded(String topic, int partition, short errorCode) {
+    return errorCode == Errors.NONE.code()
+        && partition >= firstByTopic.getOrDefault(topic, Integer.MAX_VALUE);
   }
 }
