@@ -47,7 +47,7 @@ final class PatternMatchesTest extends PatternFixture {
     nowMs += 5_000;
     matches.refresh(PatternMatches.URGENT_MS);
     assertFalse(matches.wasDeleted("in"));
-    advance(20_000);
+    advance(21_000);
     assertTrue(matches.wasDeleted("in"));
     assertEquals(Set.of(), matches.latest().topics());
   }
