@@ -44,7 +44,8 @@ extendedSuite('source patterns with SASL_SSL and ACLs', function () {
   const scenarios: readonly Scenario[] = [
     {
       id: 'partly',
-      title: 'reads what the application may describe, and stops at a wider topic that Headgate may not',
+      title:
+        'reads what the application may describe, and stops at a wider topic that Headgate may not',
       options: patternOptions('partly', { ...EOS, shape: 'pattern' }),
       expectedDeath: 'StreamsException',
       open,

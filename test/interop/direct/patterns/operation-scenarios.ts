@@ -8,14 +8,7 @@ import {
 } from '../../../support/direct/direct-application.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { IN_MEMORY_STORES, type Scenario } from '../scenarios.ts';
-import {
-  classicOptions,
-  GUARANTEES,
-  isRunning,
-  Matches,
-  patternOptions,
-  WAIT,
-} from './matches.ts';
+import { classicOptions, GUARANTEES, isRunning, Matches, patternOptions, WAIT } from './matches.ts';
 
 type Guarantee = keyof typeof GUARANTEES;
 

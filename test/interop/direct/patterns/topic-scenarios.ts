@@ -5,14 +5,7 @@ import { expect } from 'chai';
 import type { DirectApplication } from '../../../support/direct/direct-application.ts';
 import { waitFor } from '../../../support/wait-for.ts';
 import { EOS, type Scenario } from '../scenarios.ts';
-import {
-  besideClassic,
-  GUARANTEES,
-  isRunning,
-  Matches,
-  patternOptions,
-  WAIT,
-} from './matches.ts';
+import { besideClassic, GUARANTEES, isRunning, Matches, patternOptions, WAIT } from './matches.ts';
 
 const MINUTE_MS = 60_000;
 const QUICK_HEARTBEATS = [
@@ -185,13 +178,15 @@ export function join(id: string): Scenario {
         const hasRows = (suffix: string) => async () => {
           for (const group of [app.id, classic.id]) {
             const offsets = (await client.call('offsets', { group, kind: 'consumer' })) as object;
-            const rows = Object.entries(offsets).filter(([name]) => name.includes(`-table-${suffix}-`));
+            const rows = Object.entries(offsets).filter(([name]) =>
+              name.includes(`-table-${suffix}-`),
+            );
             if (rows.reduce((sum, [, offset]) => sum + offset, 0) < 6) return false;
           }
           return true;
         };
-        const expectJoined = async () => {
-          for (const { output } of [app, classic]) {
+        const expectJoined = async (applications = [app, classic]) => {
+          for (const { output } of applications) {
             const atLeast = Object.keys(expected).length;
             const fields = { topic: output, atLeast, isolation: 'read_committed' };
             expect(await client.call('values', fields), output).to.deep.equal(expected);
@@ -204,11 +199,11 @@ export function join(id: string): Scenario {
           await writeEvents();
           await expectJoined();
         }
+        // Without a repartition, the classic protocol would miss rows in silence.
         await matches.addEmpty('odd', 1);
         await client.call('produce', { topic: matches.topic('odd'), count: 6, keyPrefix: 'a' });
-        for (const each of [app, classic])
-          await waitFor(`the stop of ${each.id}`, () => each.events('uncaught')[0], WAIT);
-        await expectJoined();
+        await waitFor('the stop', () => app.events('uncaught')[0], WAIT);
+        await expectJoined([app]);
       }),
   };
 }
@@ -230,7 +225,10 @@ export function queries(id: string): Scenario {
             values = await client.call('queryOwners', { name: `${id}-${name}`, keys });
             return JSON.stringify(values) === JSON.stringify(keys.map(() => ({ value })));
           };
-          await waitFor('the counts', isCounted, { ...WAIT, details: () => JSON.stringify(values) });
+          await waitFor('the counts', isCounted, {
+            ...WAIT,
+            details: () => JSON.stringify(values),
+          });
         }
       };
       await matches.addEmpty('a', 2);

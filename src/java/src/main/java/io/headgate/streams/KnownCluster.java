@@ -48,7 +48,7 @@ final class KnownCluster {
         : Stream.concat(sourceTopics.stream(), matches.latest().topics().stream()).toList();
   }
 
-  /** Returns the request that a router is to send instead of this one of its client. */
+  /** Returns the request that the network client is to send instead of this one. */
   ClientRequest adapt(ClientRequest request) {
     return matches == null ? request : PatternCommits.forgivingDeletions(request, matches);
   }

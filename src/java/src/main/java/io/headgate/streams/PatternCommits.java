@@ -1,15 +1,14 @@
 package io.headgate.streams;
 
+import java.util.Map;
 import java.util.Set;
-import java.util.stream.Stream;
 import org.apache.kafka.clients.ClientRequest;
 import org.apache.kafka.clients.ClientResponse;
-import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.OffsetCommitResponseData;
-import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.message.TxnOffsetCommitResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.AbstractRequest;
 
 /**
  * Lets a commit succeed although one of its matches has been deleted. The broker has stored the
@@ -17,54 +16,62 @@ import org.apache.kafka.common.protocol.Errors;
  * processes nothing and cannot drop the topic.
  */
 final class PatternCommits {
-  private static final Set<Errors> UNKNOWN_TOPIC =
-      Set.of(Errors.UNKNOWN_TOPIC_OR_PARTITION, Errors.UNKNOWN_TOPIC_ID);
+  /**
+   * Later versions identify a topic by its id. A producer keeps the id of a deleted topic for
+   * minutes, and could not commit for a new topic of the same name.
+   */
+  private static final Map<ApiKeys, Integer> LAST_VERSION_WITH_NAMES =
+      Map.of(ApiKeys.OFFSET_COMMIT, 9, ApiKeys.TXN_OFFSET_COMMIT, 5);
+
+  private static final Errors UNKNOWN = Errors.UNKNOWN_TOPIC_OR_PARTITION;
 
   private PatternCommits() {}
 
   /** Returns any request other than a commit unchanged. */
   static ClientRequest forgivingDeletions(ClientRequest request, PatternMatches matches) {
-    if (request.apiKey() != ApiKeys.OFFSET_COMMIT
-        && request.apiKey() != ApiKeys.TXN_OFFSET_COMMIT) {
-      return request;
-    }
-    return Requests.observed(
+    if (!LAST_VERSION_WITH_NAMES.containsKey(request.apiKey())) return request;
+    return Requests.copy(
         request,
+        request.destination(),
+        withNames(request.requestBuilder()),
         response -> {
-          if (Requests.hasError(response, UNKNOWN_TOPIC)) {
+          if (Requests.hasError(response, Set.of(UNKNOWN))) {
             matches.refresh(PatternMatches.URGENT_MS);
-            if (topicsOf(request).anyMatch(matches::wasDeleted)) forgive(response, matches);
+            forgive(response, matches);
           }
+          request.callback().onComplete(response);
         });
   }
 
-  private static Stream<String> topicsOf(ClientRequest commit) {
-    return switch (Requests.inspect(commit).data()) {
-      case OffsetCommitRequestData data -> data.topics().stream().map(topic -> topic.name());
-      case TxnOffsetCommitRequestData data -> data.topics().stream().map(topic -> topic.name());
-      default -> Stream.empty();
+  private static AbstractRequest.Builder<?> withNames(AbstractRequest.Builder<?> commit) {
+    int latest = Math.min(commit.latestAllowedVersion(), LAST_VERSION_WITH_NAMES.get(commit.apiKey()));
+    return new AbstractRequest.Builder<AbstractRequest>(
+        commit.apiKey(), commit.oldestAllowedVersion(), (short) latest) {
+      @Override
+      public AbstractRequest build(short version) {
+        return commit.build(version);
+      }
+
+      @Override
+      public String toString() {
+        return commit.toString();
+      }
     };
   }
 
   private static void forgive(ClientResponse response, PatternMatches matches) {
     if (response.responseBody().data() instanceof OffsetCommitResponseData data) {
-      for (var topic : data.topics()) {
-        topic.partitions().stream()
-            .filter(partition -> isDeleted(topic.name(), partition.errorCode(), matches))
-            .forEach(partition -> partition.setErrorCode(Errors.NONE.code()));
-      }
+      data.topics().stream()
+          .filter(topic -> matches.wasDeleted(topic.name()))
+          .flatMap(topic -> topic.partitions().stream())
+          .filter(partition -> partition.errorCode() == UNKNOWN.code())
+          .forEach(partition -> partition.setErrorCode(Errors.NONE.code()));
     } else if (response.responseBody().data() instanceof TxnOffsetCommitResponseData data) {
-      for (var topic : data.topics()) {
-        topic.partitions().stream()
-            .filter(partition -> isDeleted(topic.name(), partition.errorCode(), matches))
-            .forEach(partition -> partition.setErrorCode(Errors.NONE.code()));
-      }
+      data.topics().stream()
+          .filter(topic -> matches.wasDeleted(topic.name()))
+          .flatMap(topic -> topic.partitions().stream())
+          .filter(partition -> partition.errorCode() == UNKNOWN.code())
+          .forEach(partition -> partition.setErrorCode(Errors.NONE.code()));
     }
-  }
-
-  /** The latest versions of both responses have the ids of topics instead of their names. */
-  private static boolean isDeleted(String topic, short errorCode, PatternMatches matches) {
-    return UNKNOWN_TOPIC.contains(Errors.forCode(errorCode))
-        && (topic == null || topic.isEmpty() || matches.wasDeleted(topic));
   }
 }

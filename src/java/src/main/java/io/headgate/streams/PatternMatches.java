@@ -90,9 +90,14 @@ final class PatternMatches {
     return latest;
   }
 
-  /** Whether a match of this name was recently deleted. It may have been created again. */
+  /**
+   * Whether an unknown partition of this name belongs to a deleted match. If the topic has just been
+   * created again, it may instead be a new partition that the broker does not know yet.
+   */
   synchronized boolean wasDeleted(String topic) {
-    return deletedAtMs.containsKey(topic);
+    Match present = matches.get(topic);
+    return deletedAtMs.containsKey(topic)
+        && (present == null || nowMs() - present.foundAtMs >= BROKER_LAG_MS);
   }
 
   /** Makes the next listing start at most this long after the last one. It never waits. */

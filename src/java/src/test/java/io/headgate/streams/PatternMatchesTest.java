@@ -65,6 +65,17 @@ final class PatternMatchesTest extends PatternFixture {
   }
 
   @Test
+  void forgivesNoCommitForATopicThatHasJustBeenCreatedAgain() {
+    create("in", 1);
+    advance(15_000);
+    sizes.clear();
+    advance(20_000);
+    create("in", 1);
+    nowMs += PatternMatches.URGENT_MS;
+    assertEquals(Set.of(Errors.UNKNOWN_TOPIC_OR_PARTITION), resultOf(RoutedClients.txnCommit(1)));
+  }
+
+  @Test
   void givesTheCheckOfTheClusterItsMatches() {
     create("in", 1);
     advance(1_000);
