@@ -44,7 +44,8 @@ final class PatternCommits {
   }
 
   private static AbstractRequest.Builder<?> withNames(AbstractRequest.Builder<?> commit) {
-    int latest = Math.min(commit.latestAllowedVersion(), LAST_VERSION_WITH_NAMES.get(commit.apiKey()));
+    int latest =
+        Math.min(commit.latestAllowedVersion(), LAST_VERSION_WITH_NAMES.get(commit.apiKey()));
     return new AbstractRequest.Builder<AbstractRequest>(
         commit.apiKey(), commit.oldestAllowedVersion(), (short) latest) {
       @Override

@@ -114,19 +114,17 @@ final class PatternCoverage {
     Map<String, Set<String>> confirmed = new HashMap<>();
     listing
         .byMarker()
-        .forEach(
-            (marker, topics) ->
-                confirmed.put(marker, topics.stream().filter(this::isConfirmed).collect(toSet())));
+        .forEach((marker, topics) ->
+            confirmed.put(marker, topics.stream().filter(this::isConfirmed).collect(toSet())));
     Set<String> uncovered = new TreeSet<>();
     listing
         .byMarker()
-        .forEach(
-            (marker, topics) ->
-                topics.stream()
-                    .filter(topic -> !isConfirmed(topic))
-                    .filter(topic -> PatternTopology.sizeOf(topic, cluster) > 0)
-                    .filter(topic -> !topology.fits(marker, topic, confirmed, cluster))
-                    .forEach(uncovered::add));
+        .forEach((marker, topics) ->
+            topics.stream()
+                .filter(topic -> !isConfirmed(topic))
+                .filter(topic -> PatternTopology.sizeOf(topic, cluster) > 0)
+                .filter(topic -> !topology.fits(marker, topic, confirmed, cluster))
+                .forEach(uncovered::add));
     return uncovered;
   }
 

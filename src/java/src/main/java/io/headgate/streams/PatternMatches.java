@@ -91,8 +91,8 @@ final class PatternMatches {
   }
 
   /**
-   * Whether an unknown partition of this name belongs to a deleted match. If the topic has just been
-   * created again, it may instead be a new partition that the broker does not know yet.
+   * Whether an unknown partition of this name belongs to a deleted match. If the topic has just
+   * been created again, it may instead be a new partition that the broker does not know yet.
    */
   synchronized boolean wasDeleted(String topic) {
     Match present = matches.get(topic);
@@ -113,7 +113,8 @@ final class PatternMatches {
   private synchronized void listed(Collection<TopicListing> topics, Throwable error) {
     isListing = false;
     if (error != null && !hasFailed) {
-      LOG.warn("[{}] Cannot list the topics for the source patterns: {}", groupId, error.toString());
+      LOG.warn(
+          "[{}] Cannot list the topics for the source patterns: {}", groupId, error.toString());
     }
     hasFailed = error != null;
     if (!hasFailed) update(topics);
@@ -132,18 +133,16 @@ final class PatternMatches {
       }
     }
     deletedAtMs.values().removeIf(atMs -> nowMs() - atMs > DELETION_MEMORY_MS);
-    matches.forEach(
-        (name, known) -> {
-          if (nowMs() - known.foundAtMs < BROKER_LAG_MS) next.putIfAbsent(name, known);
-          if (next.get(name) != known) deletedAtMs.put(name, nowMs());
-        });
+    matches.forEach((name, known) -> {
+      if (nowMs() - known.foundAtMs < BROKER_LAG_MS) next.putIfAbsent(name, known);
+      if (next.get(name) != known) deletedAtMs.put(name, nowMs());
+    });
     matches = next;
     Map<String, Set<String>> byMarker = new HashMap<>();
-    matchers.forEach(
-        (marker, matcher) ->
-            byMarker.put(
-                marker,
-                next.keySet().stream().filter(name -> matcher.reset(name).matches()).collect(toSet())));
+    matchers.forEach((marker, matcher) ->
+        byMarker.put(
+            marker,
+            next.keySet().stream().filter(name -> matcher.reset(name).matches()).collect(toSet())));
     publish(new Listing(byMarker, Set.copyOf(next.keySet())));
   }
 

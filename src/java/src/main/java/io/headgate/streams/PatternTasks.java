@@ -79,7 +79,8 @@ final class PatternTasks {
   private static Set<TopicPartition> forgetOffsets(Task task, Predicate<TopicPartition> selects) {
     if (!(unwrap(task) instanceof StreamTask active)) return Set.of();
     Map<TopicPartition, ?> consumed = PatternInternals.get(active, "consumedOffsets");
-    Map<TopicPartition, ?> next = PatternInternals.get(active, "nextOffsetsAndMetadataToBeConsumed");
+    Map<TopicPartition, ?> next =
+        PatternInternals.get(active, "nextOffsetsAndMetadataToBeConsumed");
     Set<TopicPartition> selected = next.keySet().stream().filter(selects).collect(toSet());
     consumed.keySet().removeIf(selects);
     next.keySet().removeIf(selects);

@@ -87,12 +87,11 @@ final class PatternTopology {
           .setSourceTopicRegex(own.stream().map(SourcePatterns::patternOf).toList())
           .setCopartitionGroups(
               part.copartitionGroups().stream()
-                  .map(
-                      group ->
-                          new CopartitionGroup()
-                              .setSourceTopics(indexes(names, group))
-                              .setSourceTopicRegex(indexes(own, group))
-                              .setRepartitionSourceTopics(indexes(repartitioned, group)))
+                  .map(group ->
+                      new CopartitionGroup()
+                          .setSourceTopics(indexes(names, group))
+                          .setSourceTopicRegex(indexes(own, group))
+                          .setRepartitionSourceTopics(indexes(repartitioned, group)))
                   .toList());
     }
   }
@@ -111,16 +110,15 @@ final class PatternTopology {
   private static Map<String, Subtopology> map(
       Map<String, Subtopology> parts, Function<Collection<String>, Set<String>> change) {
     Map<String, Subtopology> changed = new HashMap<>();
-    parts.forEach(
-        (id, part) ->
-            changed.put(
-                id,
-                new Subtopology(
-                    change.apply(part.sourceTopics()),
-                    part.repartitionSinkTopics(),
-                    part.repartitionSourceTopics(),
-                    part.stateChangelogTopics(),
-                    part.copartitionGroups().stream().map(change).toList())));
+    parts.forEach((id, part) ->
+        changed.put(
+            id,
+            new Subtopology(
+                change.apply(part.sourceTopics()),
+                part.repartitionSinkTopics(),
+                part.repartitionSourceTopics(),
+                part.stateChangelogTopics(),
+                part.copartitionGroups().stream().map(change).toList())));
     return Map.copyOf(changed);
   }
 }

@@ -103,9 +103,8 @@ final class PatternCoverageTest extends PatternFixture {
   @Override
   void everySecond() {
     if (described != null) {
-      coverage.describeIfDue(
-          (builder, callback) ->
-              Requests.response(request(builder, callback), describe(), nowMs).onComplete());
+      coverage.describeIfDue((builder, callback) ->
+          Requests.response(request(builder, callback), describe(), nowMs).onComplete());
     }
     coverage.review(matches.latest(), cluster());
   }

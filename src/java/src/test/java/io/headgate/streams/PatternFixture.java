@@ -54,12 +54,11 @@ abstract class PatternFixture {
 
   Cluster cluster() {
     List<PartitionInfo> partitions = new ArrayList<>();
-    sizes.forEach(
-        (topic, size) -> {
-          for (int index = 0; index < size; index++) {
-            partitions.add(new PartitionInfo(topic, index, null, null, null));
-          }
-        });
+    sizes.forEach((topic, size) -> {
+      for (int index = 0; index < size; index++) {
+        partitions.add(new PartitionInfo(topic, index, null, null, null));
+      }
+    });
     return new Cluster("id", List.of(), partitions, Set.of(), Set.of());
   }
 
