@@ -1,9 +1,11 @@
 /** Topologies that run under the classic protocol, and that Kafka's client mishandles under the streams protocol. */
 
 import { expect } from 'chai';
+import type { MigrationStatus } from '../../../src/gateway/migration/status.ts';
 import { withoutLibrary } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { extendedSuite } from '../../support/extended.ts';
+import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { SEED } from '../../support/seeds.ts';
 import { times } from '../../support/times.ts';
@@ -54,6 +56,27 @@ function cogroup(id: string): Scenario {
   };
 }
 
+const PATTERN_READINESS: Scenario = {
+  id: 'pattern-check',
+  title: 'names direct mode as the remedy in the readiness check of an application with a pattern',
+  options: { patterns: true },
+  async run(app, { admin, bootstrap }) {
+    await app.createTopics();
+    await app.feed(4);
+    await app.start('a', {
+      ...CLASSIC,
+      config: { ...CLASSIC.config, ...withoutLibrary(bootstrap) },
+    });
+    await app.digest(1);
+    const { warnings } = await waitForResponse<MigrationStatus>(
+      'the readiness of the group',
+      `http://${admin}/groups/${app.id}/migration`,
+      ({ blockers }) => blockers.length === 0,
+    );
+    expect(warnings.join()).to.match(/Pattern .* direct mode.* Headgate\.allowPatterns/);
+  },
+};
+
 extendedSuite('unequal inputs and cogroups', function () {
   this.timeout(600_000);
   const cluster = useCluster('4.4.0', ...VERSIONS);
@@ -64,7 +87,9 @@ extendedSuite('unequal inputs and cogroups', function () {
         unequalInputs(`unequal-${version}`, index === 0),
         resetPolicies(`reset-${version}`),
         cogroup(`cogroup-${version}`),
-        ...(index === 0 ? [GROWN_INPUT, GROWN_NARROW_INPUT, WITHOUT_LIBRARY] : []),
+        ...(index === 0
+          ? [GROWN_INPUT, GROWN_NARROW_INPUT, WITHOUT_LIBRARY, PATTERN_READINESS]
+          : []),
       ];
       defineScenarios(scenarios, () => cluster(index));
     });

@@ -154,7 +154,7 @@ export const GROWN_NARROW_INPUT: Scenario = {
     ...EOS,
     shape: 'merge',
     in2: 'narrow-in2',
-    config: { ...EOS.config, 'metadata.max.age.ms': 5_000 },
+    config: { ...EOS.config, 'consumer.metadata.max.age.ms': 5_000 },
   },
   async run(app) {
     const inputs = await startOnUnequalInputs(app, ['a']);
@@ -186,7 +186,7 @@ export const WITHOUT_LIBRARY: Scenario = {
     const { code, text } = await check();
     expect(code).to.equal(1);
     expect(text).to.include('(stall-in=4, stall-in2=2)').and.include('max.task.idle.ms=-1');
-    expect(text).to.include('session timeout of 6 s');
+    expect(text).to.include('session timeout of 6 s').and.not.include('Pattern');
 
     await app.start('b', { config });
     await app.group('the group takeover', ({ members }) => members.length === 2);
