@@ -13,6 +13,8 @@ import { classicOptions, GUARANTEES, isRunning, Matches, patternOptions, WAIT } 
 type Guarantee = keyof typeof GUARANTEES;
 
 const STANDBY = { 'num.standby.replicas': 1 };
+/** The open transaction of a killed instance blocks the next owner until it times out. */
+const KILLED = { config: { 'producer.transaction.timeout.ms': 20_000 } };
 const SHORT_SESSIONS = [
   ...['--set', 'group.streams.min.session.timeout.ms=20000'],
   ...['--set', 'group.streams.session.timeout.ms=20000'],
@@ -54,7 +56,7 @@ export function moves(id: string, guarantee: Guarantee): Scenario {
         await app.start('a');
         await matches.isCommitted('a');
 
-        await Promise.all([doomed.start('killed'), matches.addFed('b')]);
+        await Promise.all([doomed.start('killed', KILLED), matches.addFed('b')]);
         await app.settled(2);
         await hasStandbys(app, 2);
         await app.group('a task on each', ({ members }) =>
