@@ -11,6 +11,7 @@ export type Sample = {
   readonly seed: number;
   readonly steps: readonly string[];
   readonly sources: Counts;
+  readonly lateMatches: Counts;
   readonly topology: Topology;
   readonly classic: Counts | null;
   readonly broker: Counts | null;
@@ -18,6 +19,9 @@ export type Sample = {
 
 export const label = ({ seed, steps, sources }: Sample): string =>
   `seed ${seed}: ${steps.join(' ')} ${JSON.stringify(sources)}`;
+
+export const hasPatterns = ({ lateMatches }: Sample): boolean =>
+  Object.keys(lateMatches).length > 0;
 
 /** Leaves out the seeds whose topology the DSL rejects. */
 export async function sampleTopologies(

@@ -6,7 +6,14 @@ import { validateTopology } from '../../machines/topology/topology.ts';
 import { topicsOf } from '../support/machines/topology-samples.ts';
 import { requireKafka } from '../support/prerequisites.ts';
 import { isReplay, SEED, seeds } from '../support/seeds.ts';
-import { type Counts, isValid, label, type Sample, sampleTopologies } from './random-samples.ts';
+import {
+  type Counts,
+  hasPatterns,
+  isValid,
+  label,
+  type Sample,
+  sampleTopologies,
+} from './random-samples.ts';
 
 const SEEDS = seeds(500);
 const KIP = resolveBehaviour('kip');
@@ -43,6 +50,7 @@ describe("random DSL topologies that Kafka's own classes have sized", function (
     requireKafka(this);
     samples = await sampleTopologies(SEED, SEEDS.length);
     expect(samples).to.have.length.above(0.95 * SEEDS.length);
+    if (!isReplay) expect(samples.filter(hasPatterns)).to.have.length.above(SEEDS.length / 10);
   });
 
   it('pass validation', () => {

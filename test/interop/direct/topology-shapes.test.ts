@@ -9,8 +9,8 @@ import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { rejectionOf } from '../../support/rejection-of.ts';
 import { SEED } from '../../support/seeds.ts';
 import { times } from '../../support/times.ts';
-import { sampleTopologies } from '../random-samples.ts';
-import { compareOutputs, isComparable } from './random-outputs.ts';
+import { hasPatterns, sampleTopologies } from '../random-samples.ts';
+import { compareOutputs, hasUnequalInputs, isComparable } from './random-outputs.ts';
 import { defineScenarios, type Scenario } from './scenarios.ts';
 import {
   CLASSIC,
@@ -97,7 +97,9 @@ extendedSuite('unequal inputs and cogroups', function () {
 
   it("gives random topologies with unequal inputs the classic protocol's output", async () => {
     const samples = await sampleTopologies(SEED, 25 * RANDOM_TOPOLOGIES);
-    const selected = samples.filter(isComparable).slice(0, RANDOM_TOPOLOGIES);
+    const selected = samples
+      .filter((sample) => isComparable(sample) && hasUnequalInputs(sample) && !hasPatterns(sample))
+      .slice(0, RANDOM_TOPOLOGIES);
     expect(selected).to.have.length(RANDOM_TOPOLOGIES);
     const gateway = await MeteredGateway.open(cluster().folder, ['--upstream', cluster().brokers]);
     try {

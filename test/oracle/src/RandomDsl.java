@@ -7,6 +7,7 @@ import java.util.Properties;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import org.apache.kafka.streams.KeyValue;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
@@ -21,6 +22,9 @@ import org.apache.kafka.streams.kstream.Repartitioned;
  *
  * <p>If all input records have one timestamp and their key as their value, the results do not depend
  * on the order of processing. Only the number of a table's updates does.
+ *
+ * <p>For every third seed, about half of the sources are patterns. For every sixth, the sources also
+ * share a width, without which few joins of a pattern would be valid.
  */
 final class RandomDsl {
     private static final int[] WIDTHS = {1, 2, 3, 4, 6};
@@ -28,9 +32,16 @@ final class RandomDsl {
 
     /** The partition counts of the source topics, by their names without the prefix. */
     final Map<String, Integer> sources = new TreeMap<>();
+    /** The same for one further match of each pattern, which changes the size of no internal topic. */
+    final Map<String, Integer> lateMatches = new TreeMap<>();
     final List<String> steps = new ArrayList<>();
 
     private final SplittableRandom random;
+    /** Patterns have their own generator, so that they do not change the steps of a seed. */
+    private final SplittableRandom patternRandom;
+    private final boolean allowsPatterns;
+    /** It is 0 if each source has its own width. */
+    private final int sharedWidth;
     private final String topicPrefix;
     private final StreamsBuilder builder = new StreamsBuilder();
     private final Properties properties = new Properties();
@@ -44,6 +55,9 @@ final class RandomDsl {
     RandomDsl(long seed, String topicPrefix) {
         this.topicPrefix = topicPrefix;
         random = new SplittableRandom(seed);
+        patternRandom = new SplittableRandom(~seed);
+        allowsPatterns = seed % 3 == 0;
+        sharedWidth = seed % 6 == 0 ? width(patternRandom) : 0;
         for (int left = 2 + random.nextInt(STEPS_MAX - 1); left > 0; left--) step();
         if (random.nextInt(4) == 0) {
             properties.put(StreamsConfig.TOPOLOGY_OPTIMIZATION_CONFIG, StreamsConfig.OPTIMIZE);
@@ -79,7 +93,7 @@ final class RandomDsl {
             case 0 -> add(stream().selectKey((k, v) -> v), "selectKey");
             case 1 -> add(stream().repartition(), "repartition");
             case 2 -> {
-                int width = width();
+                int width = width(random);
                 add(stream().repartition(Repartitioned.numberOfPartitions(width)), "repartition(" + width + ")");
             }
             case 3 -> add(stream().merge(stream()), "merge");
@@ -106,14 +120,20 @@ final class RandomDsl {
     }
 
     private KStream<String, String> stream() {
-        if (streams.isEmpty() || random.nextInt(4) == 0) streams.add(builder.stream(newSource("s" + streams.size())));
+        if (streams.isEmpty() || random.nextInt(4) == 0) {
+            String name = "s" + streams.size();
+            streams.add(choosesPattern() ? patternSource(name) : builder.stream(newSource(name)));
+        }
         KStream<String, String> stream = operand(streams, "s");
         readsUpdates |= updates.contains(stream);
         return stream;
     }
 
     private KTable<String, String> table() {
-        if (tables.isEmpty() || random.nextInt(4) == 0) tables.add(builder.table(newSource("t" + tables.size())));
+        if (tables.isEmpty() || random.nextInt(4) == 0) {
+            String name = "t" + tables.size();
+            tables.add(choosesPattern() ? patternSource(name).toTable() : builder.table(newSource(name)));
+        }
         return operand(tables, "t");
     }
 
@@ -136,11 +156,33 @@ final class RandomDsl {
     }
 
     private String newSource(String name) {
-        sources.put(name, width());
+        sources.put(name, sourceWidth());
         return topicPrefix + name;
     }
 
-    private int width() {
-        return WIDTHS[random.nextInt(WIDTHS.length)];
+    private boolean choosesPattern() {
+        return allowsPatterns && patternRandom.nextBoolean();
+    }
+
+    /** At first, the pattern has one match, two of equal width, or two of any width. */
+    private KStream<String, String> patternSource(String name) {
+        int width = sourceWidth();
+        sources.put(name + "-first", width);
+        switch (patternRandom.nextInt(3)) {
+            case 0 -> sources.put(name + "-second", width);
+            case 1 -> sources.put(name + "-second", width(patternRandom));
+            default -> { }
+        }
+        lateMatches.put(name + "-late", width);
+        return builder.stream(Pattern.compile(topicPrefix + name + "-[a-z]+"));
+    }
+
+    private int sourceWidth() {
+        int own = width(random);
+        return sharedWidth > 0 ? sharedWidth : own;
+    }
+
+    private static int width(SplittableRandom generator) {
+        return WIDTHS[generator.nextInt(WIDTHS.length)];
     }
 }

@@ -43,11 +43,12 @@ import org.slf4j.helpers.NOPLogger;
  * prints one JSON line:
  *
  * <pre>
- * steps     the DSL calls
- * sources   the partition counts of the source topics
- * topology  what a client sends under the streams protocol
- * classic   the topics that the classic assignor creates, or null if it rejects the topology
- * broker    the same for Kafka's streams group coordinator
+ * steps        the DSL calls
+ * sources      the partition counts of the source topics, including the first matches of patterns
+ * lateMatches  the same for one further match of each pattern
+ * topology     what a client sends under the streams protocol, with each pattern replaced by its first matches
+ * classic      the topics that the classic assignor creates, or null if it rejects the topology
+ * broker       the same for Kafka's streams group coordinator
  * </pre>
  */
 public final class RandomTopologies {
@@ -77,10 +78,12 @@ public final class RandomTopologies {
             }
             TopologyMetadata metadata = new TopologyMetadata(internal, CONFIG);
             metadata.buildAndRewriteTopology();
+            matchPatterns(internal, dsl.sources.keySet());
             // The classic assignor stores its counts in the topology, so the request is built first.
             StreamsGroupHeartbeatRequestData.Topology request = request(internal);
             Map<String, Object> line = new TreeMap<>(Map.of("seed", seed, "steps", dsl.steps,
-                "sources", sample.sources, "topology", TopologyJsonConverter.write(request, (short) 0)));
+                "sources", sample.sources, "lateMatches", dsl.lateMatches,
+                "topology", TopologyJsonConverter.write(request, (short) 0)));
             line.put("broker", sample.sizeAsBroker(request));
             line.put("classic", sample.sizeAsClassic(metadata));
             System.out.println(json.writeValueAsString(line));
@@ -91,6 +94,13 @@ public final class RandomTopologies {
         Field field = Topology.class.getDeclaredField("internalTopologyBuilder");
         field.setAccessible(true);
         return (InternalTopologyBuilder) field.get(topology);
+    }
+
+    /** Resolves the patterns as the classic assignor does. */
+    private static void matchPatterns(InternalTopologyBuilder internal, Set<String> topics) throws ReflectiveOperationException {
+        Method subscribe = InternalTopologyBuilder.class.getDeclaredMethod("addSubscribedTopicsFromMetadata", Set.class, String.class);
+        subscribe.setAccessible(true);
+        subscribe.invoke(internal, topics, "");
     }
 
     // ---- sizes ----
