@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { extendedSuite } from '../../support/extended.ts';
-import { SEED } from '../../support/seeds.ts';
-import { times } from '../../support/times.ts';
-import { type Sample, sampleTopologies } from '../random-samples.ts';
-import { FRAMEWORK_PATTERNS } from './framework-patterns.ts';
-import { compareOutputs, isComparable, PATTERN_USES } from './random-outputs.ts';
-import { defineScenarios, type Scenario } from './scenarios.ts';
-import { useCluster } from './use-cluster.ts';
+import { extendedSuite } from '../../../support/extended.ts';
+import { SEED } from '../../../support/seeds.ts';
+import { times } from '../../../support/times.ts';
+import { type Sample, sampleTopologies } from '../../random-samples.ts';
+import { compareOutputs, isComparable, PATTERN_USES } from '../random-outputs.ts';
+import { defineScenarios, type Scenario } from '../scenarios.ts';
+import { useCluster } from '../use-cluster.ts';
+import { FRAMEWORK_PATTERNS } from './framework-scenarios.ts';
 
 const ROUNDS = times(1);
 const SEEDS_PER_ROUND = 1_000;

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { type DirectApplication, PARTITIONS } from '../../support/direct/direct-application.ts';
-import { buildApplication, MavenApplication } from './maven-application.ts';
-import type { Scenario } from './scenarios.ts';
+import { type DirectApplication, PARTITIONS } from '../../../support/direct/direct-application.ts';
+import { buildApplication, MavenApplication } from '../maven-application.ts';
+import type { Scenario } from '../scenarios.ts';
 
 const KEYS = 50;
 
