@@ -33,13 +33,16 @@ final class ReconciliationsTest {
   private static final List<Status> ADDED = List.of(Status.MISSING_INTERNAL_TOPICS);
 
   private final Reconciliations reconciliations = new Reconciliations();
-  private final Map<String, Integer> partitionCounts = new HashMap<>(Map.of("wide", 4, "narrow", 2));
+  private final Map<String, Integer> partitionCounts =
+      new HashMap<>(Map.of("wide", 4, "narrow", 2));
   private final List<Duration> lookupTimeouts = new ArrayList<>();
   private final StreamsRebalanceData data =
       new StreamsRebalanceData(
           UUID.randomUUID(),
           Optional.empty(),
-          Map.of("0", new Subtopology(Set.of("wide", "narrow"), Set.of(), Map.of(), Map.of(), List.of())),
+          Map.of(
+              "0",
+              new Subtopology(Set.of("wide", "narrow"), Set.of(), Map.of(), Map.of(), List.of())),
           Map.of());
   private final MockConsumer<byte[], byte[]> consumer =
       new MockConsumer<>("none") {
@@ -56,7 +59,8 @@ final class ReconciliationsTest {
   @BeforeEach
   void assignTask() {
     Set<TaskId> standbys = Set.of(new TaskId("0", 0));
-    data.setReconciledAssignment(new Assignment(Set.of(new TaskId("0", 2)), standbys, Set.of(), true));
+    data.setReconciledAssignment(
+        new Assignment(Set.of(new TaskId("0", 2)), standbys, Set.of(), true));
     consumer.assign(Set.of(WIDE));
   }
 
@@ -128,7 +132,8 @@ final class ReconciliationsTest {
             .setErrorCode(error.code())
             .setStatus(
                 Arrays.stream(statuses)
-                    .map(status -> new StreamsGroupHeartbeatResponseData.Status().setStatusCode(status.code()))
+                    .map(status ->
+                        new StreamsGroupHeartbeatResponseData.Status().setStatusCode(status.code()))
                     .toList());
     reconciliations.received(response);
     return response.status().stream().map(status -> Status.fromCode(status.statusCode())).toList();
