@@ -18,6 +18,8 @@ import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.StreamsGroupDescribeRequest;
 import org.apache.kafka.common.requests.StreamsGroupHeartbeatResponse.Status;
 import org.apache.kafka.streams.errors.StreamsException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Stops a thread if Headgate provides no tasks for a match.
@@ -30,6 +32,8 @@ import org.apache.kafka.streams.errors.StreamsException;
  */
 final class PatternCoverage {
   static final long PATIENCE_MS = 120_000;
+
+  private static final Logger LOG = LoggerFactory.getLogger(Headgate.class);
 
   /** After a longer time without an answer, Headgate may have restarted and gets a new chance. */
   private static final long GAP_MAX_MS = 45_000;
@@ -69,6 +73,7 @@ final class PatternCoverage {
   // Only the network thread uses these fields.
   private Long missingSinceMs;
   private long answeredAtMs;
+  private boolean wasRefused;
 
   PatternCoverage(
       String groupId, int topologyEpoch, PatternTopology topology, PatternMatches matches) {
@@ -138,6 +143,15 @@ final class PatternCoverage {
   }
 
   private void described(ClientResponse response) {
+    boolean isRefused = !Requests.isSuccess(response) && !Requests.isRetriable(response);
+    if (isRefused && !wasRefused) {
+      LOG.warn(
+          "[{}] Headgate refuses to describe the group: {}. A new match that needs more tasks stays"
+              + " unread until it does. Give all instances the same rights.",
+          groupId,
+          response.responseBody().errorCounts().keySet());
+    }
+    wasRefused = isRefused;
     if (!Requests.isSuccess(response)) return;
     for (var group : ((StreamsGroupDescribeResponseData) response.responseBody().data()).groups()) {
       if (READY_STATES.contains(group.groupState()) && group.topology().epoch() == topologyEpoch) {
