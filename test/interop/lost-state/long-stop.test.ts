@@ -1,50 +1,123 @@
-/** A real application stops for longer than the brokers keep the offsets of an empty group. */
+/** Real applications stop for longer than the brokers keep the offsets of an empty group. */
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import type { OverviewResponse } from '../../../src/admin/api/types.ts';
-import { startDirectClient } from '../../support/direct/direct-application.ts';
-import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { extendedSuite } from '../../support/extended.ts';
-import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
-import { waitForResponse } from '../../support/kafka/lag-api.ts';
-import {
-  applicationAcls,
-  GATEWAY_ACLS,
-  startSecureCluster,
-} from '../../support/kafka/secure-cluster.ts';
-import { requireKafka } from '../../support/prerequisites.ts';
-import { everyKey, RoundApplication, type Variant } from './round-application.ts';
-import { longStop, SHORT_RETENTION } from './scenarios.ts';
-import { type ConcurrentTest, concurrently, useSite } from './site.ts';
+import { haproxySkipReason } from '../../support/ha/haproxy.ts';
+import { mainFile } from '../../support/headgate-process.ts';
+import { applicationAcls } from '../../support/kafka/secure-cluster.ts';
+import { requireKafka, skipOrFail } from '../../support/prerequisites.ts';
+import { skipWithoutRelease } from '../../support/released-build.ts';
+import { CASES, type Case, countTwoRounds, DIRECT, GATEWAY } from './long-stop-cases.ts';
+import { RETENTION_MS, type Rig, startRig, UpstreamGroup } from './long-stop-rig.ts';
+import { everyKey, RoundApplication } from './round-application.ts';
+import { longStop, REPARTITIONED_COUNT, SHORT_RETENTION } from './scenarios.ts';
+import { concurrently, useSite } from './site.ts';
 
-const DIRECT: Variant = { mode: 'direct', guarantee: 'exactly-once' };
-const GATEWAY: Variant = { mode: 'gateway', guarantee: 'at-least-once' };
+const CONTROL_ID = 'control';
 
-for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
-  extendedSuite(`a stop that outlasts the retention of offsets on Kafka ${version}`, function () {
-    this.timeout(300_000);
-    const site = useSite({ version, settings: SHORT_RETENTION });
+/**
+ * Waits for two retentions after the restart of the broker. It must expire the offsets of a stopped
+ * application without a changelog twice.
+ */
+async function outlastControl({ sites }: Rig): Promise<void> {
+  const control = new RoundApplication(CONTROL_ID, sites.steady, GATEWAY, { shape: 'stateless' });
+  const hasExpired = async () => Object.keys(await control.offsets()).length === 0;
+  await control.createTopics();
+  await control.write([1]);
+  for (let count = 0; count < 2; count++) {
+    await control.start('a');
+    await control.commitsEnd();
+    await control.stopAll();
+    await sleep(RETENTION_MS / 2);
+    await control.waitFor('the expiry', hasExpired);
+  }
+}
 
-    function test(
-      title: string,
-      variant: Variant,
-      afterStop?: (app: RoundApplication) => Promise<unknown>,
-    ): ConcurrentTest {
-      const id = `${afterStop ? 'reset' : variant.mode}-${version.replaceAll('.', '')}`;
-      async function run(): Promise<void> {
-        let offsets = {};
-        const scenario = longStop(async (app) => {
-          await afterStop?.(app);
-          offsets = await app.offsets();
+/** Follows the timeline of `long-stop-cases.ts`, and returns the first failure of each case. */
+async function runCases(rig: Rig): Promise<ReadonlyMap<Case, unknown>> {
+  const failures = new Map<Case, unknown>();
+  const apps = CASES.map((each) => {
+    const { id, site, variant = GATEWAY, version = REPARTITIONED_COUNT } = each;
+    return { each, app: new RoundApplication(id, rig.sites[site], variant, version) };
+  });
+  async function inEachCase(step: (each: Case, app: RoundApplication) => unknown): Promise<void> {
+    const steps = apps.map(async ({ each, app }) => {
+      try {
+        if (!failures.has(each)) await step(each, app);
+      } catch (error) {
+        failures.set(each, error);
+      }
+    });
+    await Promise.all(steps);
+  }
+  const ids = [CONTROL_ID, ...CASES.map(({ id }) => id)];
+  await rig.broker.addAcls(
+    'alice',
+    ids.flatMap((id) => applicationAcls(id, [])),
+  );
+
+  await inEachCase(async ({ run = countTwoRounds }, app) => {
+    await app.createTopics();
+    await run(app, rig);
+  });
+  await inEachCase(async ({ afterStop }, app) => {
+    await app.stopAll();
+    await new UpstreamGroup(rig, app.id).has(0);
+    await afterStop?.(app, rig);
+  });
+  await rig.upgraded.kill();
+  await rig.upgraded.start([], mainFile);
+  await rig.broker.kill(1);
+  await rig.broker.restart(1);
+
+  await Promise.all([
+    outlastControl(rig),
+    inEachCase(({ meanwhile }, app) => meanwhile?.(app, rig)),
+  ]);
+  await inEachCase(({ resume }, app) => resume?.(app, rig));
+  await rig.upgraded.kill();
+  await rig.upgraded.start();
+  await inEachCase(({ afterRollback }, app) => afterRollback?.(app, rig));
+  return failures;
+}
+
+for (const version of ['4.4.0', '3.9.2']) {
+  extendedSuite(
+    `a stop of several retentions on Kafka ${version}, with a crash of the broker`,
+    function () {
+      this.timeout(900_000);
+      const cleanUps = new AsyncDisposableStack();
+      let failures: ReadonlyMap<Case, unknown>;
+      before(async function () {
+        requireKafka(this);
+        skipWithoutRelease(this);
+        skipOrFail(this, haproxySkipReason());
+        failures = await runCases(await startRig(version, cleanUps));
+      });
+      after(() => cleanUps.disposeAsync());
+
+      for (const each of CASES)
+        it(`${each.title} (${each.id})`, () => {
+          if (failures.has(each)) throw failures.get(each);
         });
-        const app = new RoundApplication(id, site(), variant, scenario.version);
+    },
+  );
+}
+
+extendedSuite('a stop that outlasts the retention of offsets on Kafka 2.8.2', function () {
+  this.timeout(300_000);
+  const site = useSite({ version: '2.8.2', settings: SHORT_RETENTION });
+
+  concurrently(
+    [DIRECT, GATEWAY].map((variant) => ({
+      title: `counts each record once in ${variant.mode} mode`,
+      async run() {
+        const scenario = longStop();
+        const app = new RoundApplication(variant.mode, site(), variant, scenario.version);
         try {
           await app.createTopics();
           await scenario.cause(app);
-          expect(await app.offsets()).to.deep.equal(offsets);
           await scenario.carryOn(app);
           await app.commitsEnd();
           await app.expectValues(everyKey(1, 2, 3));
@@ -52,86 +125,7 @@ for (const version of ['4.4.0', '3.9.2', '2.8.2']) {
         } finally {
           await app.stop();
         }
-      }
-      return { title: `${title} (${id})`, run };
-    }
-
-    concurrently([
-      test('counts each record once in direct mode', DIRECT),
-      test('counts each record once through a gateway', GATEWAY),
-      test('keeps the offsets of a reset through Headgate', GATEWAY, (app) =>
-        app.headgate(
-          ...['groups', 'reset-offsets', app.id, '--bootstrap', site().coordinator.bootstrap],
-          ...['--topic', app.input, '--to-latest', '--execute'],
-        ),
-      ),
-    ]);
-  });
-}
-
-extendedSuite('a stop on a cluster with ACLs', function () {
-  this.timeout(300_000);
-  const cleanUps: (() => unknown)[] = [];
-  before(function () {
-    requireKafka(this);
-  });
-  after(async () => {
-    for (const cleanUp of cleanUps.reverse()) await cleanUp();
-  });
-
-  it('warns without READ, unless Headgate can see that the brokers keep offsets for longer', async () => {
-    const secure = await startSecureCluster(KAFKA_VERSION, { 'offsets.retention.minutes': 1e6 });
-    cleanUps.push(() => secure.stop());
-    await secure.addAcls('headgate', GATEWAY_ACLS);
-    await secure.addAcls('alice', applicationAcls('app', []));
-    const brokers = secure.secureBootstrap;
-    const folder = mkdtempSync(join(tmpdir(), 'headgate-direct-'));
-    cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
-    const client = startDirectClient(brokers, { clientConfig: secure.clientConfig('admin') });
-    cleanUps.push(() => client.kill());
-    const coordinator = await MeteredGateway.open(folder, secure.gatewayFlags);
-    cleanUps.push(() => coordinator.close());
-    const admin = await secure.connect('admin');
-    cleanUps.push(() => admin.destroy());
-    const cluster = { brokers, folder, client, clientConfig: secure.clientConfig('alice') };
-    const app = new RoundApplication('app', { cluster, coordinator }, DIRECT);
-
-    async function runAndStop(round: number): Promise<void> {
-      await app.start('a');
-      await app.process([round]);
-      await app.stopAll();
-      await app.waitFor('the leave of the placeholder', async () => {
-        const { groups } = await admin.call('DescribeGroups', 5, { groups: [app.id] });
-        return groups[0]?.groupState === 'Empty';
-      });
-    }
-    async function warning(): Promise<string | undefined> {
-      const url = `http://${coordinator.admin}/api/group?group=${app.id}`;
-      const { diagnosis } = await waitForResponse<OverviewResponse>(
-        'the diagnosis',
-        url,
-        () => true,
-      );
-      return diagnosis.findings.find(({ kind }) => kind === 'expiringOffsets')?.text;
-    }
-
-    await app.createTopics();
-    await runAndStop(1);
-    expect(await warning()).to.include('Headgate lacks READ on app-in');
-    await coordinator.kill();
-    await coordinator.start();
-    expect(await app.waitFor('the warning after a restart', warning)).to.include('READ on app-in');
-
-    await secure.addAcls('headgate', [['READ', 'TOPIC', app.input]]);
-    await runAndStop(2);
-    expect(await warning(), 'the warning with READ').to.equal(undefined);
-
-    await secure.addAcls('headgate', [
-      ['READ', 'TOPIC', app.input, 'DENY'],
-      ['DESCRIBE_CONFIGS', 'CLUSTER', 'kafka-cluster'],
-    ]);
-    await runAndStop(3);
-    expect(await warning(), 'the warning with a longer retention').to.equal(undefined);
-    await app.expectValues(everyKey(1, 2, 3));
-  });
+      },
+    })),
+  );
 });
