@@ -23,7 +23,7 @@ const WAIT_MS = 100_000;
 /** Every refusal prints one of these commands. */
 const REFUSAL = /"headgate groups (accept-loss|reset-offsets) /;
 /** The subcommands that use the Kafka protocol, and so need the credentials of a secured cluster. */
-const CLIENT_COMMANDS = new Set(['delete-internal-topics', 'reset-offsets', 'topology']);
+const CLIENT_COMMANDS = new Set(['delete-internal-topics', 'reset-offsets']);
 
 /** Kafka's two protocols, and Headgate without and with the Java library. */
 export type CoordinatorKind = 'classic' | 'streams' | 'gateway' | 'direct';
