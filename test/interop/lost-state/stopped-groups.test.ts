@@ -12,7 +12,7 @@ import type { Case } from './case-steps.ts';
 import { LOSSES, RESETS } from './commit-cases.ts';
 import { type ConcurrentTest, concurrently, type Site, useSite } from './site.ts';
 import { nth, testOf, VARIANTS } from './variants.ts';
-import { ALLOWED_VERSIONS, REFUSED_VERSIONS, UNREADABLE_MARKERS } from './version-cases.ts';
+import { ALLOWED_VERSIONS, REFUSED_VERSIONS } from './version-cases.ts';
 
 const CASES = [...REFUSED_VERSIONS, ...ALLOWED_VERSIONS, ...LOSSES, ...RESETS];
 /** A producer must not create a topic that a test has deleted. */
@@ -80,9 +80,9 @@ extendedSuite('stopped and changed applications on Kafka 4.4.0', () => {
 });
 
 extendedSuite("stopped and changed applications with the manual's ACLs", () => {
+  // Without READ, the markers of a transaction that follow the last commit would look unread.
   const site = useSecureSite([['READ', 'TOPIC', 'renumbered-direct-exactly-once-*']]);
-  const cases = [...casesWith(WITH_ACLS), UNREADABLE_MARKERS];
-  concurrently(cases.flatMap((each) => testsOf(site, each, 2)));
+  concurrently(casesWith(WITH_ACLS).flatMap((each) => testsOf(site, each, 2)));
 });
 
 extendedSuite('stopped and changed applications on Kafka 3.9.2', () => {

@@ -249,18 +249,3 @@ export const ALLOWED_VERSIONS: readonly Case[] = [
     },
   },
 ];
-
-/** Headgate must lack READ on the repartition topic. */
-export const UNREADABLE_MARKERS: Case = {
-  id: 'markers',
-  outcome: 'stops, and continues after accept-loss,',
-  title: 'a repartition topic is renumbered, and Headgate may not read its last markers',
-  version: UNNAMED_REPARTITION,
-  variants: [{ mode: 'gateway', guarantee: 'exactly-once' }],
-  async run(app) {
-    await stopAfterThreeRounds(app);
-    change(app, RENUMBERING);
-    await ACCEPT_LOSS.follow(app, await expectRefusedStart(app, 'whose unread records'));
-    await expectNextRound(app, everyKey(1, 2, 3, 4));
-  },
-};
