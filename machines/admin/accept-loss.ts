@@ -90,7 +90,8 @@ export function decideAcceptLoss(
   const roles = rolesOf(builder.group);
   const known = new Map(builder.group.knownTopics.topics.map((topic) => [topic.name, topic]));
   const lost = [...known.values()].filter(({ isLost }) => isLost).map(({ name }) => name);
-  const refused = [...lost, ...builder.transient.updates.refusedTopics];
+  // While a topic is lost, every refusal is about that loss.
+  const refused = lost.length > 0 ? lost : builder.transient.updates.refusedTopics;
   const topics = named.length > 0 ? named : refused.filter((name) => roles.has(name));
   const expiresAtMs = context.nowMs + ACCEPTANCE_MS;
   const losses: AcceptedLoss[] = [];

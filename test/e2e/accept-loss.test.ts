@@ -117,7 +117,7 @@ describe('groups accept-loss', () => {
     expect(await run(`accept-loss ${GROUP} --execute --json`), io.errors).to.equal(0);
     expect(JSON.parse(io.output)).to.deep.equal({ groupId: GROUP, executed: false, losses: [] });
     expect(io.errors).to.equal(
-      'Nothing was changed, because group "orders" is not refused for a loss. Headgate forgets the refusal of a new version when it restarts, so start that version once more, or name the topics with --topic.\n',
+      'Nothing was changed, because group "orders" is not refused for a loss. Headgate forgets the refusal of a new version when it restarts or the old version starts again, so start the new one once more, or name the topics with --topic.\n',
     );
     for (const token of [groupToken(new Secret(ADMIN_TOKEN), 'billing'), READ_TOKEN, '']) {
       io.environment = { HEADGATE_ADMIN_TOKEN: token };

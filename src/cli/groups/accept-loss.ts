@@ -46,7 +46,7 @@ export function addAcceptLossCommand(groups: Command, io: CommandIo): void {
 
 function describeOutcome({ groupId, executed, losses }: AcceptLossResponse): string {
   if (losses.length === 0)
-    return `Nothing was changed, because group ${escapeLine(JSON.stringify(groupId))} is not refused for a loss. Headgate forgets the refusal of a new version when it restarts, so start that version once more, or name the topics with --topic.`;
+    return `Nothing was changed, because group ${escapeLine(JSON.stringify(groupId))} is not refused for a loss. Headgate forgets the refusal of a new version when it restarts or the old version starts again, so start the new one once more, or name the topics with --topic.`;
   return executed
     ? 'Accepted the loss. Nothing was deleted. Start any instances that were stopped or refused.'
     : 'Dry run: nothing was changed. Add --execute to accept the loss, which deletes nothing.';

@@ -139,6 +139,41 @@ describe('A new topology in an empty group', () => {
     expect(group.start('B', app(reads('a', X)))).to.include('it drops the store of a');
   });
 
+  it("may not switch a table's optimization off at offsets that a tool has only repeated", () => {
+    const group = stoppedAfter(app(reads('a', 'a')));
+    group.reset('a');
+    expect(topicsRefused(group, 'B', app(reads('a', X)))).to.deep.equal(['a']);
+  });
+
+  it('is refused after an unknown stop if its new repartition topic shows that it has not run', () => {
+    const group = runningWith(app(writes('a', R1), reads(R1, X)));
+    group.leave('A');
+    const next = app(writes('b', R1), reads(R1), writes('a', R5), reads(R5, X));
+    expect(topicsRefused(group, 'B', next)).to.deep.equal([R1]);
+  });
+
+  it('needs no acceptance once the old version has started again', () => {
+    const group = stoppedAfter(app(reads('a', X)));
+    expect(topicsRefused(group, 'B', app(reads('a', Y)))).to.deep.equal([X]);
+    group.run(app(reads('a', X)), 'C');
+    expect(group.acceptLoss().outcome).to.deep.equal({ kind: 'accepted', losses: [] });
+  });
+
+  it('is not accepted together with a later loss', () => {
+    const group = stoppedAfter(app(writes('a', R1), reads(R1, X)));
+    expect(topicsRefused(group, 'B', app(writes('a', R1), reads(R1, Y)))).to.deep.equal([X]);
+    group.delete(R1);
+    expect(topicsRefused(group, 'C', app(writes('a', R1), reads(R1, X)))).to.deep.equal([R1]);
+  });
+
+  it('does not count as reset because it reads other inputs', () => {
+    const group = stoppedAfter(app(reads('a', X)));
+    group.delete(X);
+    expect(topicsRefused(group, 'B', app(reads('b', X)))).to.deep.equal([X]);
+    group.reset('b');
+    expect(topicsRefused(group, 'B', app(reads('b', X)))).to.equal(null);
+  });
+
   const accepted: Record<string, [old: Topology, next: Topology]> = {
     "switches a table's optimization on": [app(reads('a', X)), app(reads('a', 'a'))],
     'drops an optimized table with its input, and adds a store': [
