@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startDirectClient } from '../../support/direct/direct-application.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
-import type { Acl } from '../../support/kafka/acls.ts';
 import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import {
   type SecureCluster,
@@ -28,16 +27,7 @@ const BROKER_SETTINGS = {
   // A rejoin lasts this long, so an application has the time to start during one.
   'group.initial.rebalance.delay.ms': 5_000,
 };
-const ACLS_WITHOUT_CONFIGS: readonly Acl[] = [
-  ['READ', 'GROUP', '*'],
-  ['DESCRIBE', 'TOPIC', '*'],
-];
-/** The commands of docs/security.md#securing-a-gateway grant these. */
-const MANUAL_ACLS: readonly Acl[] = [
-  ...ACLS_WITHOUT_CONFIGS,
-  ['DESCRIBE_CONFIGS', 'TOPIC', '*'],
-  ['DESCRIBE_CONFIGS', 'CLUSTER', 'kafka-cluster'],
-];
+const ACLS_WITHOUT_CONFIGS = GATEWAY_ACLS.filter(([operation]) => operation !== 'DESCRIBE_CONFIGS');
 
 /** A broker with the manual's ACLs and a short retention, and the deployments of Headgate that share it. */
 export type Rig = {
@@ -58,7 +48,7 @@ export async function startRig(version: string, cleanUps: AsyncDisposableStack):
   const broker = await startSecureCluster(version, BROKER_SETTINGS);
   cleanUps.defer(() => broker.stop());
   await broker.addAcls('headgate', [
-    ...MANUAL_ACLS,
+    ...GATEWAY_ACLS,
     ...STORE_ACLS,
     ['READ', 'TOPIC', `${READABLE_ID}-*`],
   ]);
