@@ -31,12 +31,7 @@ function useSecureSite(optionalAcls: readonly Acl[]): () => Site {
     cleanUps.defer(() => rmSync(folder, { recursive: true, force: true }));
     const secure = await startSecureCluster(KAFKA_VERSION, SETTINGS);
     cleanUps.defer(() => secure.stop());
-    await secure.addAcls('headgate', [
-      ...GATEWAY_ACLS,
-      ['DESCRIBE_CONFIGS', 'TOPIC', '*'],
-      ['DESCRIBE_CONFIGS', 'CLUSTER', 'kafka-cluster'],
-      ...optionalAcls,
-    ]);
+    await secure.addAcls('headgate', [...GATEWAY_ACLS, ...optionalAcls]);
     const [brokers, clientConfig] = [secure.secureBootstrap, secure.clientConfig('admin', 'plain')];
     const client = startDirectClient(brokers, { clientConfig });
     cleanUps.defer(() => client.kill());
