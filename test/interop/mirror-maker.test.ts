@@ -21,7 +21,7 @@ const MODES = ['gateway', 'direct'] as const;
 const INSTANCES = ['a', 'b'];
 /** An application with a `reset` has a backlog in its repartition topic, and runs that block of the page. */
 const FAILOVERS: readonly Failover[] = [
-  { id: 'plain', way: "with MirrorMaker's offsets" },
+  { id: 'plain', way: "with MirrorMaker's offsets, once they are confirmed after a refusal" },
   { id: 'copied', way: 'from the delayed copy, with a backlog', reset: 'translated.csv' },
   { id: 'timed', way: 'by time, with a backlog', reset: '--by-duration' },
 ];
@@ -140,6 +140,23 @@ extendedSuite('MirrorMaker 2 between two clusters', function () {
     await clusters.leaveUnread(app, output);
   }
 
+  /** MirrorMaker copies the metadata of the application's commits, but not its changelogs. */
+  async function confirmAfterRefusal(app: DirectApplication): Promise<void> {
+    const { id } = app;
+    await app.start('refused');
+    const { error } = await waitFor('the refusal', () => app.events('uncaught')[0], WAIT);
+    await app.close('refused');
+    const flags = '--all-topics --to-current --execute';
+    expect(error).to.contain(`none of its changelogs exists (${id}-counts-changelog)`);
+    expect(error).to.contain(`"headgate groups reset-offsets ${id} ${flags}"`);
+    const topics = await clusters.call(spare, 'topics', { prefix: `${id}-` });
+    expect(topics).to.have.all.keys(app.input, app.output);
+
+    const offsets = await clusters.offsetsOf(spare, id);
+    await follow(id, `orders ${flags}`);
+    expect(await clusters.offsetsOf(spare, id)).to.deep.equal(offsets);
+  }
+
   before(async function () {
     requireKafka(this);
     requireTools(this, 'jq');
@@ -172,8 +189,8 @@ extendedSuite('MirrorMaker 2 between two clusters', function () {
         await outcomeOf(id);
         // These offsets have passed `committed`, even where that record has no output yet.
         expect(await clusters.offsetsOf(spare, id)).to.deep.equal({ [`${id}-in-0`]: 2 });
-        if (reset !== undefined) await follow(id, reset);
         const app = application(id, spare, failoverOptions(failover));
+        await (reset === undefined ? confirmAfterRefusal(app) : follow(id, reset));
         expect(await clusters.failOver(app)).to.deep.equal(EACH_ONCE);
       });
     }
