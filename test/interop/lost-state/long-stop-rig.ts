@@ -7,6 +7,7 @@ import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
 import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import {
+  GATEWAY_ACLS,
   type SecureCluster,
   STORE_ACLS,
   startSecureCluster,
