@@ -38,7 +38,8 @@ for (const protocol of ['streams', 'classic']) {
       [nowMs, stalled] = [0, 0];
       refusals = new JoinRefusals({
         coordinator: {
-          view: (id) => (exists(id, 'streams') ? ({ group: { state } } as never) : undefined),
+          view: (id) =>
+            exists(id, 'streams') ? ({ group: { state, members: running } } as never) : undefined,
         },
         classic: { subject: (id) => (exists(id, 'classic') ? ({ state } as never) : undefined) },
         isClassicGroup: (id) => exists(id, 'classic'),
