@@ -172,6 +172,9 @@ function describeStore(store: string): void {
       expect(loaded?.knownTopics).to.deep.equal({
         ...stopped?.knownTopics,
         topics,
+        offsetsAtStop: stopped?.knownTopics.offsetsAtStop?.map(
+          ({ partitions: _, ...stop }) => stop,
+        ),
         rejoinedAtMs: null,
       });
       await expectToNoticeALoss();

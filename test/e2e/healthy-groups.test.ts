@@ -597,14 +597,18 @@ describe('a healthy group', () => {
 
   for (const isWritten of [false, true]) {
     it(`runs on if its unwritten input is created again${isWritten ? ', and gets a record at once' : ''}`, async () => {
-      await open();
+      // The lag's samples would count as measurements.
+      await open({ 'lag.sample.interval.ms': '0' });
       const createInput = () => group.cluster.kafka.createTopic(INPUT, PARTITIONS.length);
       createInput();
       const member = await group.start();
       const measurements = () =>
         group.cluster.brokers
           .flatMap((broker) => broker.requests('ListOffsets'))
-          .filter(({ topics }) => topics.some(({ name }) => name === INPUT)).length;
+          .flatMap(({ topics }) => topics.filter(({ name }) => name === INPUT))
+          .flatMap(({ partitions }) => partitions)
+          .filter(({ partitionIndex }) => partitionIndex === 0).length;
+      // A measurement takes a request to each leader, and has ended when the next one begins.
       await waitFor('two measurements of the input', () => measurements() >= 2);
       createInput();
       if (isWritten) group.writeRecord(INPUT);
