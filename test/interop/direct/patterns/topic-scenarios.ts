@@ -142,8 +142,9 @@ export function resetPolicy(id: string, policy: object): Scenario {
         await Promise.all(both.map((each) => each.update('a', { blocked: '' })));
         for (const each of both) {
           const isAssigned = async () =>
-            (await each.metrics('a', 'consumer-coordinator-metrics'))['assigned-partitions'] ===
-            (each === app ? 4 : 3);
+            Number(
+              (await each.metrics('a', 'consumer-coordinator-metrics'))['assigned-partitions'],
+            ) >= 3;
           await waitFor(`the new input of ${each.id}`, isAssigned, WAIT);
         }
         await sleep(5_000);

@@ -242,12 +242,13 @@ final class CoordinatorLink {
     }
   }
 
-  private void send(ClientRequest request, long nowMs) {
-    boolean isHeartbeat = request.apiKey() == ApiKeys.STREAMS_GROUP_HEARTBEAT;
+  private void send(ClientRequest original, long nowMs) {
+    boolean isHeartbeat = original.apiKey() == ApiKeys.STREAMS_GROUP_HEARTBEAT;
     if (isHeartbeat) {
       suspectAtMs = nowMs + heartbeatTimeoutMs;
     }
     Connection used = coordinator;
+    ClientRequest request = member.cluster.adapt(original);
     client.send(
         Requests.copy(
             request,

@@ -45,8 +45,8 @@ final class PatternCoverage {
       "Headgate must be allowed to describe each matching topic, and a pattern may match at most"
           + " source.topic.regex.topics.max topics. Correct that, or narrow the pattern.";
 
-  /** The source topics of a ready group that runs this application's topology. */
-  record Description(Set<String> sources, long receivedAtMs) {}
+  /** The source topics of a ready group, and whether it runs this application's topology. */
+  record Description(Set<String> sources, long receivedAtMs, boolean isOwn) {}
 
   /** The threads of one KafkaStreams share a description, because it grows with the group. */
   static final class Descriptions {
@@ -69,6 +69,7 @@ final class PatternCoverage {
   // Only the stream thread uses these fields.
   private final Map<String, Long> uncoveredSinceMs = new HashMap<>();
   private Description reviewed;
+  private Set<String> unconfirmed = Set.of();
 
   // Only the network thread uses these fields.
   private Long missingSinceMs;
@@ -101,6 +102,12 @@ final class PatternCoverage {
     hasDoubts = !uncovered.isEmpty();
     uncoveredSinceMs.keySet().retainAll(uncovered);
     if (reviewed == former) return;
+    // Another topology may lack the pattern, so it can confirm a match but cannot stop the thread.
+    if (!reviewed.isOwn) {
+      uncoveredSinceMs.clear();
+      return;
+    }
+    warnOfUnconfirmed(listing);
     long atMs = reviewed.receivedAtMs;
     if (former != null && atMs - former.receivedAtMs > GAP_MAX_MS) uncoveredSinceMs.clear();
     for (String topic : uncovered) {
@@ -112,6 +119,22 @@ final class PatternCoverage {
             """
                 .formatted(topic, PatternTopology.sizeOf(topic, cluster), REMEDY));
       }
+    }
+  }
+
+  /**
+   * A match that fits the tasks is read in any case, but Headgate's next search may find too many.
+   */
+  private void warnOfUnconfirmed(PatternMatches.Listing listing) {
+    Set<String> former = unconfirmed;
+    unconfirmed = listing.topics().stream().filter(topic -> !isConfirmed(topic)).collect(toSet());
+    if (!hasDoubts && unconfirmed.stream().anyMatch(former::contains)) {
+      LOG.warn(
+          "[{}] Headgate has not found {} of the matching topics, so its next restart can stop the"
+              + " application. {}",
+          groupId,
+          unconfirmed.size(),
+          REMEDY);
     }
   }
 
@@ -154,12 +177,13 @@ final class PatternCoverage {
     wasRefused = isRefused;
     if (!Requests.isSuccess(response)) return;
     for (var group : ((StreamsGroupDescribeResponseData) response.responseBody().data()).groups()) {
-      if (READY_STATES.contains(group.groupState()) && group.topology().epoch() == topologyEpoch) {
+      if (READY_STATES.contains(group.groupState())) {
         Set<String> sources =
             group.topology().subtopologies().stream()
                 .flatMap(part -> part.sourceTopics().stream())
                 .collect(toSet());
-        matches.descriptions.latest = new Description(sources, matches.nowMs());
+        matches.descriptions.latest =
+            new Description(sources, matches.nowMs(), group.topology().epoch() == topologyEpoch);
       }
     }
   }

@@ -66,11 +66,14 @@ final class PatternCoverageTest extends PatternFixture {
   }
 
   @Test
-  void ignoresTheDescriptionOfAnotherTopology() {
+  void letsAnotherTopologyConfirmAMatchButNotStopTheThread() {
     createWiderMatch();
     describedEpoch = 1;
     advance(600_000);
-    assertFalse(coverage.isConfirmed("in-a"));
+    assertFalse(coverage.isConfirmed("in-wide"));
+    described = List.of("in-a", "in-wide");
+    advance(5_000);
+    assertTrue(coverage.isConfirmed("in-wide"));
   }
 
   @Test

@@ -1,6 +1,8 @@
 package io.headgate.streams;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.time.Duration;
 import java.util.ArrayList;
@@ -118,6 +120,18 @@ final class ReconciliationsTest {
     assertEquals(
         List.of(Status.MISSING_SOURCE_TOPICS), respond(Errors.NONE, Status.MISSING_SOURCE_TOPICS));
     assertEquals(ADDED, respond(Errors.NONE));
+  }
+
+  @Test
+  void keepsTheThreadReadyIfItAppliesTheAddedStatusAfterTheNextResponse() {
+    respond(Errors.NONE);
+    assertFalse(reconciliations.overridesReadiness());
+    reconciliations.request();
+    assertEquals(ADDED, respond(Errors.NONE));
+    respond(Errors.NONE);
+    assertTrue(reconciliations.overridesReadiness());
+    respond(Errors.NONE, Status.ASSIGNMENT_DELAYED);
+    assertFalse(reconciliations.overridesReadiness());
   }
 
   private List<Status> statusesAfterPoll(long nowMs) {
