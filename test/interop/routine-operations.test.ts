@@ -108,9 +108,7 @@ describe('routine operations on a real application with default settings', funct
     const { error } = await early.waitFor('the rejection', () =>
       early.lines.find(({ event }) => event === 'uncaught'),
     );
-    expect(error).to.match(
-      /subtopology "1" was removed.*is idle, stop all instances, and then delete the dropped topic/,
-    );
+    expect(error).to.match(/subtopology "1" was removed.*is idle, and stop all instances/);
     await app.stop('early');
   });
 

@@ -22,7 +22,6 @@ const AT_LEAST_ONCE: Options = {
 };
 const DROPS_TOPIC =
   /drops a repartition topic.*Keep that topic.*stop the input, wait until .* is idle/;
-const DELETION_AFTER_STOP = /stop all instances, and then delete the dropped topic/g;
 
 type ByKey = Record<string, number>;
 type Digest = Awaited<ReturnType<DirectApplication['digest']>>;
@@ -83,7 +82,7 @@ async function expectRefusal(running: Running, version: Version, error: RegExp):
   const failure = await rollout.failureOf({ ...version, options });
   expect(failure).to.match(error);
   const advice = (await findingsOf(running)).map(({ advice }) => advice);
-  const whileRunning = [failure, ...advice].join('\n').replace(DELETION_AFTER_STOP, '');
+  const whileRunning = [failure, ...advice].join('\n');
   expect(whileRunning).not.to.match(/\b(correct|delete|increase)\b/i);
   await expectUndisturbed();
 }

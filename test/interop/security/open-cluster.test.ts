@@ -143,8 +143,9 @@ describe('a cluster that allows everyone by default', function () {
       return [...new Set(listed.match(/(?<=principal=User:)\w+/g))].sort();
     }
 
-    async function deleteWildcard(type: string, operation: string): Promise<void> {
-      const acl = ['--allow-principal', 'User:headgate', '--operation', operation];
+    async function deleteWildcard(type: string, ...operations: readonly string[]): Promise<void> {
+      const flags = operations.flatMap((operation) => ['--operation', operation]);
+      const acl = ['--allow-principal', 'User:headgate', ...flags];
       await kafkaAcls('--remove', '--force', ...acl, `--${type}`, '*');
       const isDeleted = async () => !(await principalsOnWildcard(type)).includes('headgate');
       await waitFor('the deletion', isDeleted, WAIT);
@@ -163,7 +164,7 @@ describe('a cluster that allows everyone by default', function () {
     });
 
     it('is locked out if its wildcard for topics is deleted too', async () => {
-      await deleteWildcard('topic', 'Describe');
+      await deleteWildcard('topic', 'Describe', 'DescribeConfigs');
       const app = applicationOf('alice', 'invoices', EXACTLY_ONCE);
       await app.createTopics();
       await app.start('a');

@@ -446,17 +446,15 @@ function describeRelease(version: string): void {
       });
     }
 
-    it('lacks only optional rights, and names the one for the check of topic configs', async () => {
+    it('is denied nothing but the optional READ on topics', async () => {
       await waitFor('the lag', async () => /"lag":\{/.exec(await get('/api/groups')) ?? undefined);
       const brokerLog = readFileSync(join(cluster.directory, '1/broker.log'), 'utf8');
       // The lag sampler tries to read an input only if a commit happens to be late.
       const denials = brokerLog.matchAll(
         /User:headgate is Denied operation = (?!READ .* = Topic:)(\w+)/g,
       );
-      expect([...new Set(Array.from(denials, ([, operation]) => operation))]).to.deep.equal([
-        'DESCRIBE_CONFIGS',
-      ]);
-      await gateway.waitForLine(gateway.err, /grant the DESCRIBE_CONFIGS permission/);
+      expect(Array.from(denials, ([, operation]) => operation)).to.deep.equal([]);
+      expect(brokerLog, 'the log of denials').to.contain('is Denied operation');
     });
 
     it('writes no password, token or key to its log, admin API or store', async () => {
