@@ -187,6 +187,16 @@ const STANDBY_OPERATIONS: readonly Operation[] = [
   ['kill', modified(FAILURE_ARMS, 'records=20000')],
 ];
 
+/** Exactly-once and one standby, with default settings otherwise. */
+const DEFAULT_ARMS = modified(
+  ['kafka-classic', 'headgate+direct=true'],
+  'eos=true+standbys=1+records=20000',
+);
+const DEFAULT_OPERATIONS: readonly Operation[] = [
+  ['freeze', DEFAULT_ARMS],
+  ['kill', DEFAULT_ARMS],
+];
+
 /**
  * A killed instance returns with the offsets that it had committed when RocksDB last flushed. The only
  * flush happens during the setup's restoration, which ends before the default commit interval does.
@@ -274,6 +284,7 @@ export const SUITES: Readonly<Record<string, readonly string[]>> = {
   'real-state': realStateCases,
   takeovers: threeRounds(TAKEOVER_OPERATIONS),
   standbys: threeRounds(STANDBY_OPERATIONS, atDefaultRate),
+  'default-failures': threeRounds(DEFAULT_OPERATIONS, atDefaultRate),
   'no-standbys': threeRounds(NO_STANDBY_OPERATIONS, atDefaultRate),
   stateless: threeRounds(STATELESS_OPERATIONS, atDefaultRate),
   'host-failure': threeRounds([['large-host-failure', FAILURE_ARMS]], atDefaultRate),
@@ -307,6 +318,7 @@ const SUITE_DEFAULTS: Readonly<Record<string, SuiteDefaults>> = {
   'real-state': { rest: 15, cap: 300, concurrency: 1 },
   stateless: TAKEOVER_DEFAULTS,
   standbys: TAKEOVER_DEFAULTS,
+  'default-failures': { ...TAKEOVER_DEFAULTS, cap: 75 },
   'no-standbys': { rest: 15, cap: 130, concurrency: 48 },
   'host-failure': { rest: 15, cap: 100, concurrency: 56 },
   // Two batches run at a time, because further setups would delay each start of an instance.

@@ -8,12 +8,16 @@ import { unreachable } from '../model/errors.ts';
 /** The broker-level defaults and bounds for the settings that a group can override. */
 export type BrokerGroupSettings = {
   readonly sessionTimeoutMs: number;
+  /** Whether `group.streams.session.timeout.ms` was set explicitly. */
+  readonly sessionTimeoutExplicit: boolean;
   readonly sessionTimeoutMsMin: number;
   readonly sessionTimeoutMsMax: number;
   readonly disconnectTimeoutMs: number;
   /** Whether `group.streams.disconnect.timeout.ms` was set explicitly. */
   readonly disconnectTimeoutExplicit: boolean;
   readonly takeoverTimeoutMs: number;
+  /** Whether `group.streams.takeover.timeout.ms` was set explicitly, even to 0. */
+  readonly takeoverTimeoutExplicit: boolean;
   /** False in the `kafka` profile, which ignores the takeover timeout. */
   readonly allowsTakeovers: boolean;
   readonly heartbeatIntervalMs: number;

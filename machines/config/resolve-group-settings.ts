@@ -1,6 +1,10 @@
 import type { ApplicationDefaults } from '../model/application-defaults.ts';
 import { type GroupSettings, SILENCEABLE_CAUSES } from '../model/settings.ts';
-import { INTERVALS, TAKEOVER_HEARTBEAT_INTERVAL_MS } from '../model/timing.ts';
+import {
+  DEFAULT_TAKEOVER_TIMEOUT_MS,
+  INTERVALS,
+  TAKEOVER_HEARTBEAT_INTERVAL_MS,
+} from '../model/timing.ts';
 import {
   type Bounds,
   type BrokerGroupSettings,
@@ -85,12 +89,18 @@ export function resolveGroupSettings(
   const isDisconnectTimeoutSet =
     broker.disconnectTimeoutExplicit ||
     parseInteger(overrides.get(DISCONNECT_TIMEOUT) ?? '') !== undefined;
+  const disconnectTimeoutMs = Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs));
+  const takeoverTimeoutMinMs = INTERVALS.takeover * heartbeatIntervalMs;
+  const hasDefaultTakeovers =
+    numStandbyReplicas > 0 && allowsDefaultTakeovers(broker, overrides, disconnectTimeoutMs);
   return {
     sessionTimeoutMs,
-    disconnectTimeoutMs: Number(resolveNumber(DISCONNECT_TIMEOUT, broker.disconnectTimeoutMs)),
+    disconnectTimeoutMs,
     ...(isDisconnectTimeoutSet && { isDisconnectTimeoutSet }),
-    takeoverTimeoutMs:
-      takeoverTimeoutMs && Math.max(takeoverTimeoutMs, INTERVALS.takeover * heartbeatIntervalMs),
+    takeoverTimeoutMs: takeoverTimeoutMs && Math.max(takeoverTimeoutMs, takeoverTimeoutMinMs),
+    ...(hasDefaultTakeovers && {
+      defaultTakeoverTimeoutMs: Math.max(DEFAULT_TAKEOVER_TIMEOUT_MS, takeoverTimeoutMinMs),
+    }),
     ...(takeoverTimeoutMs > 0 && isStandbyOptional && { isStandbyOptional }),
     heartbeatIntervalMs,
     numStandbyReplicas,
@@ -124,6 +134,24 @@ export function withApplicationDefaults(
       rackAwareAssignmentTags: parseList(application.rackAwareAssignmentTags),
     }),
   };
+}
+
+/**
+ * Whether no setting says how long a silent process keeps its tasks. A disconnect timeout says so if it is
+ * disabled or longer than the default takeover timeout, because a process that has crashed is silent too.
+ */
+function allowsDefaultTakeovers(
+  broker: BrokerGroupSettings,
+  overrides: ReadonlyMap<string, string>,
+  disconnectTimeoutMs: number,
+): boolean {
+  return (
+    broker.allowsTakeovers &&
+    !(broker.takeoverTimeoutExplicit || overrides.has(TAKEOVER_TIMEOUT)) &&
+    !(broker.sessionTimeoutExplicit || overrides.has(SESSION_TIMEOUT)) &&
+    disconnectTimeoutMs >= 0 &&
+    disconnectTimeoutMs <= DEFAULT_TAKEOVER_TIMEOUT_MS
+  );
 }
 
 function resolveTakeoverTimeout(

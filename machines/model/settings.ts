@@ -11,6 +11,11 @@ export type GroupSettings = {
   readonly isDisconnectTimeoutSet?: true;
   /** How long a process may be silent before others take over. 0 if off, or if it lacks required standbys. */
   readonly takeoverTimeoutMs: number;
+  /**
+   * The takeover timeout that applies while every member reports exactly-once. Absent if the group has
+   * no standbys, or if a setting replaces that default. `groupTimeoutOf` returns the timeout in use.
+   */
+  readonly defaultTakeoverTimeoutMs?: number;
   /** Set if a takeover needs no standby. */
   readonly isStandbyOptional?: true;
   readonly heartbeatIntervalMs: number;

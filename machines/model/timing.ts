@@ -22,7 +22,9 @@ export const HEARTBEAT_SLACK_MS = 1_000;
 /** Waiting tasks are measured again after this time, which also retries a failed measurement. */
 export const REMEASURE_MS = 30_000;
 
-/** The default heartbeat interval of a group with a takeover timeout. */
+/** The takeover timeout of an exactly-once group with standbys that has set none: four default heartbeat intervals. */
+export const DEFAULT_TAKEOVER_TIMEOUT_MS = 20_000;
+/** The default heartbeat interval of a group that has set a takeover timeout. */
 export const TAKEOVER_HEARTBEAT_INTERVAL_MS = 1_000;
 /** A disconnected process is checked this often, so that a stall of Headgate shows as a late check. */
 export const SUSPECT_CHECK_INTERVAL_MS = 500;

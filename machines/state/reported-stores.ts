@@ -67,6 +67,11 @@ export function reportsExactlyOnce({ reportCounts }: Reports): boolean {
   return reportCounts.has(EXACTLY_ONCE) && !reportCounts.has(AT_LEAST_ONCE);
 }
 
+/** Whether every member reports exactly-once. A member without the library reports nothing. */
+export function isExactlyOnceThroughout(group: Reports & Pick<Group, 'members'>): boolean {
+  return group.reportCounts.get(EXACTLY_ONCE) === group.members.size;
+}
+
 /** Returns the stores that any member reports, including those that are listed as movable. */
 export function reportedStores({ reportCounts }: Reports): Stores {
   const keys = [...reportCounts.keys()].sort(byCodeUnits);

@@ -2,6 +2,7 @@ import type { Member } from '../model/member.ts';
 import type { GroupSettings } from '../model/settings.ts';
 import type { Effect } from './decision.ts';
 import type { DecisionBuilder } from './decision-builder.ts';
+import { groupTimeoutOf } from './takeover-timeout.ts';
 
 /** A classic member chooses its own session timeout. Other members use the group's. */
 export function sessionTimeoutOf({ classic }: Member, settings: GroupSettings): number {
@@ -22,6 +23,7 @@ export function extendSession(builder: DecisionBuilder, member: Member): void {
   const { settings, nowMs } = builder.context;
   const { memberId } = member;
   builder.addEffect(sessionTimerEffect(member, settings));
-  if (settings.takeoverTimeoutMs > 0 && builder.transientOf(memberId).extendedAtMs === undefined)
+  const hasTakeovers = groupTimeoutOf(builder.group, settings) > 0;
+  if (hasTakeovers && builder.transientOf(memberId).extendedAtMs === undefined)
     builder.updateMemberTransient(memberId, { extendedAtMs: nowMs });
 }

@@ -29,7 +29,12 @@ import type { DecisionContext, GroupDecision } from '../state/decision.ts';
 import { DecisionBuilder } from '../state/decision-builder.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { findHeirs, removeProcess } from './remove-process.ts';
-import { findTaskObstacle, findUnloggedStore, type Reason } from './takeover-obstacles.ts';
+import {
+  findTaskObstacle,
+  findUnloggedStore,
+  HAS_STATIC_MEMBER,
+  type Reason,
+} from './takeover-obstacles.ts';
 import { examineTasks, UNEXAMINED } from './task-protection.ts';
 
 /** The end of a connection on which a member has sent heartbeats. */
@@ -41,7 +46,6 @@ export type ClosedConnection = {
 };
 
 const NO_RESPONSE = { kind: 'response', value: undefined } as const;
-const HAS_STATIC_MEMBER = 'it has a static member';
 
 /** Records the connection of a heartbeat that did not arrive on the member's previous one. */
 export function recordConnection(

@@ -15,6 +15,7 @@
 import type { Member } from '../model/member.ts';
 import { isWithin } from '../model/timing.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
+import { groupTimeoutOf } from '../state/takeover-timeout.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 
 export const DOUBLING_EXPIRY_MS = 600_000;
@@ -74,20 +75,21 @@ export function keepDoubledTimeouts(builder: DecisionBuilder, overdue: readonly 
 export function takeoverTimeoutOf(view: SilenceView, members: readonly Member[]): number {
   return members.reduce(
     (longestMs, { memberId }) => Math.max(longestMs, doubledTimeoutOf(view, memberId) ?? 0),
-    view.context.settings.takeoverTimeoutMs,
+    groupTimeoutOf(view.group, view.context.settings),
   );
 }
 
 /** Returns the timeout that the member's false removal gives its process, while that timeout applies. */
 export function doubledTimeoutOf(
-  { transient, context: { settings, nowMs } }: SilenceView,
+  { group, transient, context: { settings, nowMs } }: SilenceView,
   memberId: string,
 ): number | undefined {
   const removal = transient.silentRemovals?.get(memberId);
+  const groupTimeoutMs = groupTimeoutOf(group, settings);
   const applies =
     removal !== undefined &&
-    settings.takeoverTimeoutMs > 0 &&
-    settings.takeoverTimeoutMs <= removal.timeoutMs &&
+    groupTimeoutMs > 0 &&
+    groupTimeoutMs <= removal.timeoutMs &&
     isWithin(DOUBLING_EXPIRY_MS, removal.overdueAtMs, nowMs);
   return applies ? Math.min(2 * removal.timeoutMs, settings.sessionTimeoutMs) : undefined;
 }

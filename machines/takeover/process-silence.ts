@@ -7,6 +7,7 @@ import { INTERVALS } from '../model/timing.ts';
 import type { GroupTransientState, MemberTransientState } from '../model/transient-state.ts';
 import type { DecisionContext } from '../state/decision.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { groupTimeoutOf } from '../state/takeover-timeout.ts';
 import { takeoverTimeoutOf } from './false-removals.ts';
 
 /** The part of a group that both a decision and a diagnosis can see. */
@@ -79,7 +80,7 @@ export function measureSilence(
     ? recoveryEndMs
     : Math.max(recoveryEndMs, startedAtMs + cutOffMs);
   // A process with a longer timeout than its group also gets that much longer to reconnect.
-  const extraMs = timeoutMs - settings.takeoverTimeoutMs;
+  const extraMs = timeoutMs - groupTimeoutOf(view.group, settings);
   return {
     processId,
     members,

@@ -10,7 +10,7 @@
 import { DISTURBING_DELAY_MS, SUSPECT_CHECK_INTERVAL_MS } from '../model/timing.ts';
 import type { CalmPeriod, SilenceFindings, SilenceWatch } from '../model/transient-state.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
-import { isTakeoverInEffect } from '../state/takeover-timeout.ts';
+import { groupTimeoutOf, isTakeoverInEffect } from '../state/takeover-timeout.ts';
 import { UNEXAMINED } from './task-protection.ts';
 
 /** The disturbance that is recorded when a check runs much later or earlier than scheduled. */
@@ -85,7 +85,8 @@ export function currentWatch(builder: DecisionBuilder): SilenceWatch | undefined
     if (watch !== undefined) builder.updateTransient({ silenceWatch: undefined });
     return undefined;
   }
-  const { takeoverTimeoutMs: timeoutMs, heartbeatIntervalMs: intervalMs } = settings;
+  const timeoutMs = groupTimeoutOf(group, settings);
+  const intervalMs = settings.heartbeatIntervalMs;
   if (watch?.timeoutMs === timeoutMs && watch.intervalMs === intervalMs) {
     if (nowMs - watch.checkAtMs <= DISTURBING_DELAY_MS && !watch.isRolledBack) return watch;
     const period = nextPeriod(builder, watch, watch.isRolledBack ? 'a write failed' : STALL);

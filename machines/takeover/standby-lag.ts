@@ -8,6 +8,7 @@ import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
+import { groupTimeoutOf } from '../state/takeover-timeout.ts';
 import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { positionOf } from '../warmup/emptied-changelogs.ts';
 import { sumRestoringLags } from '../warmup/reports.ts';
@@ -78,7 +79,7 @@ export function measureTasks(
     ...moving,
     ...drainingPartitions(builder, configured),
   ];
-  const isBatched = builder.context.settings.takeoverTimeoutMs > 0;
+  const isBatched = groupTimeoutOf(builder.group, builder.context.settings) > 0;
   builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions, isBatched } });
 }
 

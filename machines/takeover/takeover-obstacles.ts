@@ -56,6 +56,8 @@ type Holdings = {
   readonly protection: TaskProtection;
 };
 
+export const HAS_STATIC_MEMBER = 'it has a static member';
+
 /** Returns false if the obstacle does not apply. */
 type Rule<Process> = (process: Process, view: SilenceView) => Reason | string | false;
 
@@ -82,6 +84,11 @@ const APPLICABILITY_RULES = {
     !isOverdue &&
     hasMissedHeartbeat(spreadMs, context.settings) &&
     'another thread of its process has been heard',
+  // `group.instance.id` asks for a whole session, which only a timeout that has been set overrides.
+  staticMember: ({ members }, { context }) =>
+    context.settings.takeoverTimeoutMs === 0 &&
+    members.some(({ instanceId }) => instanceId !== null) &&
+    HAS_STATIC_MEMBER,
   // Without standbys, a static member keeps its tasks while it restarts.
   temporarilyLeft: ({ members }, { context }) =>
     context.settings.numStandbyReplicas === 0 &&

@@ -7,7 +7,6 @@ import {
 import {
   type ApplicationDefaults,
   NO_APPLICATION_DEFAULTS,
-  ONE_STANDBY,
 } from '../../machines/model/application-defaults.ts';
 import type { GroupSettings } from '../../machines/model/settings.ts';
 import { brokerGroupSettings } from '../config/broker-group-settings.ts';
@@ -43,7 +42,6 @@ export class EffectiveGroupSettings implements SettingsPort {
     GroupSettings,
     WeakMap<ApplicationDefaults, GroupSettings>
   >();
-  readonly #takeoverGroupIds = new Set<string>();
   #broker: BrokerGroupSettings;
   #defaults: GroupSettings;
 
@@ -86,12 +84,6 @@ export class EffectiveGroupSettings implements SettingsPort {
   /** Returns the application's defaults that a group has durably stored. */
   application(groupId: string): ApplicationDefaults {
     return this.#storedDefaults?.(groupId) ?? NO_APPLICATION_DEFAULTS;
-  }
-
-  /** Whether any group has a takeover timeout, or would have one if its application had standbys. */
-  get hasTakeovers(): boolean {
-    const { allowsTakeovers, takeoverTimeoutMs } = this.#broker;
-    return (allowsTakeovers && takeoverTimeoutMs > 0) || this.#takeoverGroupIds.size > 0;
   }
 
   /** Returns the broker's effective settings. */
@@ -146,9 +138,6 @@ export class EffectiveGroupSettings implements SettingsPort {
     const overrides = this.#overrides.of('group', groupId);
     if (overrides.size === 0) this.#byGroup.delete(groupId);
     else this.#byGroup.set(groupId, this.#resolve(overrides, groupId));
-    if (overrides.size > 0 && this.group(groupId, ONE_STANDBY).takeoverTimeoutMs > 0)
-      this.#takeoverGroupIds.add(groupId);
-    else this.#takeoverGroupIds.delete(groupId);
   }
 
   #resolve(overrides: ReadonlyMap<string, string>, groupId?: string): GroupSettings {

@@ -15,15 +15,19 @@ export function brokerGroupSettings(
     | 'numStandbyReplicasExplicit'
     | 'numWarmupReplicasExplicit'
     | 'rackAwareAssignmentTagsExplicit'
+    | 'sessionTimeoutExplicit'
+    | 'takeoverTimeoutExplicit'
   >,
 ): BrokerGroupSettings {
   return {
     sessionTimeoutMs: values['group.streams.session.timeout.ms'],
+    sessionTimeoutExplicit: explicit.sessionTimeoutExplicit,
     sessionTimeoutMsMin: values['group.streams.min.session.timeout.ms'],
     sessionTimeoutMsMax: values['group.streams.max.session.timeout.ms'],
     disconnectTimeoutMs: values['group.streams.disconnect.timeout.ms'],
     disconnectTimeoutExplicit: explicit.disconnectTimeoutExplicit,
     takeoverTimeoutMs: values['group.streams.takeover.timeout.ms'],
+    takeoverTimeoutExplicit: explicit.takeoverTimeoutExplicit,
     allowsTakeovers: values['protocol.profile'] === 'kip',
     heartbeatIntervalMs: values['group.streams.heartbeat.interval.ms'],
     heartbeatIntervalMsMin: values['group.streams.min.heartbeat.interval.ms'],

@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../actors/ports.ts';
+import type { GroupSettings } from '../../machines/model/settings.ts';
 import { DISTURBING_DELAY_MS } from '../../machines/model/timing.ts';
 import { SlowCalls } from '../lib/slow-calls.ts';
 import type { Handler, HandlerResult, IncomingRequest } from '../server/dispatch.ts';
@@ -26,9 +27,7 @@ const MEMBER_APIS = [
 type MemberApi = (typeof MEMBER_APIS)[number];
 
 type TakeoverSettings = {
-  /** Whether any group may have a takeover timeout. */
-  readonly hasTakeovers: boolean;
-  group(groupId: string): { readonly takeoverTimeoutMs: number };
+  group(groupId: string): Pick<GroupSettings, 'takeoverTimeoutMs' | 'defaultTakeoverTimeoutMs'>;
 };
 
 const UNANSWERED = 'Headgate was slow to answer a request of the group';
@@ -63,13 +62,18 @@ export class Disturbances {
       const handler = next.get(apis[api].key);
       if (handler === undefined) return [];
       const watching: Handler = (request) => {
-        const groupId = this.#settings.hasTakeovers ? groupIdOf(api, request) : undefined;
-        return groupId !== undefined && this.#settings.group(groupId).takeoverTimeoutMs > 0
+        const groupId = groupIdOf(api, request);
+        return groupId !== undefined && this.#mayHaveTakeovers(groupId)
           ? this.#watch(groupId, api, request, handler)
           : handler(request);
       };
       return [[apis[api].key, watching]];
     });
+
+  #mayHaveTakeovers(groupId: string): boolean {
+    const { takeoverTimeoutMs, defaultTakeoverTimeoutMs } = this.#settings.group(groupId);
+    return takeoverTimeoutMs > 0 || defaultTakeoverTimeoutMs !== undefined;
+  }
 
   async #watch(
     groupId: string,

@@ -115,13 +115,41 @@ describe('EffectiveGroupSettings', () => {
     expect(counts).to.deep.equal([2, 1]);
   });
 
-  it("counts a takeover timeout that awaits an application's standbys", async () => {
-    const { effective, set } = await open();
-    expect(effective.hasTakeovers).to.equal(false);
-    await set('group', 'g', 'streams.takeover.timeout.ms', '4000');
-    expect(effective.hasTakeovers).to.equal(true);
-    const server = await open({ 'group.streams.takeover.timeout.ms': '4000' });
-    expect(server.effective.hasTakeovers).to.equal(true);
+  describe('the default takeover timeout', () => {
+    const application = { numStandbyReplicas: 1, rackAwareAssignmentTags: '' };
+
+    it('needs a standby, and leaves the heartbeat interval alone', async () => {
+      const { effective } = await open();
+      expect(effective.group('g').defaultTakeoverTimeoutMs).to.equal(undefined);
+      expect(effective.group('g', application)).to.include({
+        defaultTakeoverTimeoutMs: 20_000,
+        takeoverTimeoutMs: 0,
+        heartbeatIntervalMs: 5_000,
+      });
+    });
+
+    for (const [name, value, expected] of [
+      ['streams.takeover.timeout.ms', '0', undefined],
+      ['streams.takeover.timeout.ms', '30000', undefined],
+      ['streams.session.timeout.ms', '45000', undefined],
+      ['streams.disconnect.timeout.ms', '-1', undefined],
+      ['streams.disconnect.timeout.ms', '20001', undefined],
+      ['streams.disconnect.timeout.ms', '10000', 20_000],
+      ['streams.heartbeat.interval.ms', '10000', 40_000],
+    ] as const) {
+      it(`is ${expected ?? 'off'} with ${name}=${value} on the server or the group`, async () => {
+        const server = await open({ [`group.${name}`]: value });
+        const group = await open();
+        await group.set('group', 'g', name, value);
+        for (const { effective } of [server, group])
+          expect(effective.group('g', application).defaultTakeoverTimeoutMs).to.equal(expected);
+      });
+    }
+
+    it('is off in the kafka profile', async () => {
+      const { effective } = await open({ 'protocol.profile': 'kafka' });
+      expect(effective.group('g', application).defaultTakeoverTimeoutMs).to.equal(undefined);
+    });
   });
 
   it('shares one object among groups without overrides', async () => {

@@ -16,8 +16,10 @@ const SLOW = 'Headgate was slow to answer a request of the group';
 function open() {
   const clock = new ManualClock();
   const settings = {
-    hasTakeovers: true,
-    group: (groupId: string) => ({ takeoverTimeoutMs: groupId === 'plain' ? 0 : 4_000 }),
+    group: (groupId: string) =>
+      groupId === 'default'
+        ? { takeoverTimeoutMs: 0, defaultTakeoverTimeoutMs: 20_000 }
+        : { takeoverTimeoutMs: groupId === 'plain' ? 0 : 4_000 },
   };
   const disturbances = new Disturbances(settings, clock);
   function send(api: ApiName, body: object, response: object = {}, delayMs = 0, version?: number) {
@@ -45,6 +47,13 @@ describe('Disturbances', () => {
     ['OffsetFetch', { groups: [{ groupId: 'g' }] }],
     ['OffsetFetch', { groupId: 'g' }, 7],
   ];
+  it('watches a group that may have the default takeover timeout', async () => {
+    const { clock, send, find } = open();
+    send('TxnOffsetCommit', { transactionalId: 't', groupId: 'default' }, {}, 9_000);
+    await clock.advance(1_000);
+    expect(find('default')).to.equal(SLOW);
+  });
+
   for (const [api, body, version] of requests) {
     it(`reports ${api} ${version ?? ''} from 1 s without an answer until a period after it`, async () => {
       const { clock, send, find } = open();

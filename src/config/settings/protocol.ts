@@ -30,7 +30,7 @@ export const protocolSettings = {
       parse: (text) => (checkTakeoverTimeout(text) === undefined ? Number(text) : undefined),
       allowed: String(checkTakeoverTimeout('')),
     },
-    'How long a Java process may be silent before other processes take over its tasks. They need caught-up standbys, unless the group does not require them. The kafka profile ignores it.',
+    'How long a Java process may be silent before other processes take over its tasks. They need caught-up standbys, unless the group does not require them. Unless it or the session timeout is set, a group with standbys whose members all report exactly-once gets 20000. Set to 0 to turn that off. The kafka profile ignores it.',
   ),
   'join.with.stale.topology': flag(
     { kip: false, kafka: true },

@@ -128,7 +128,7 @@ function sessionWarnings(
   if (!isLost || takeoverTimeoutMs > 0) return [];
   const advice = allowsTakeovers ? ` ${takeoverAdvice(groupId, shortestMs)}` : '';
   return [
-    `The members' session timeout of ${shortestMs / 1000} s does not apply after the migration, so a failed host will pause its tasks for ${sessionTimeoutMs / 1000} s.${advice}`,
+    `The members' session timeout of ${shortestMs / 1000} s does not apply after the migration, so a failed host will pause its tasks for up to ${sessionTimeoutMs / 1000} s.${advice}`,
   ];
 }
 

@@ -113,6 +113,13 @@ const CASES: Record<ObstacleId, readonly [readonly Evidence[], (facts: Facts) =>
   ],
   checksNotStarted: [BOTH, () => ({ transient: { silenceWatch: undefined } })],
   otherThreadHeard: [BOTH, () => ({ process: { isOverdue: false, spreadMs: 1_501 } })],
+  staticMember: [
+    BOTH,
+    (facts) => ({
+      ...withMember({ instanceId: 'a' })(facts),
+      context: { settings: { ...facts.context.settings, takeoverTimeoutMs: 0 } },
+    }),
+  ],
   temporarilyLeft: [
     BOTH,
     (facts) => ({

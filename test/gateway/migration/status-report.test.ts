@@ -167,7 +167,7 @@ describe('the readiness of a classic group', () => {
   it('names no command for failures if the server allows no takeovers', () => {
     const join = { isStreams: true, sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 300_000 };
     expect(statusWith({ observed: { join } }, GROUP_SETTINGS, false).warnings).to.deep.equal([
-      "The members' session timeout of 10 s does not apply after the migration, so a failed host will pause its tasks for 45 s.",
+      "The members' session timeout of 10 s does not apply after the migration, so a failed host will pause its tasks for up to 45 s.",
     ]);
   });
 

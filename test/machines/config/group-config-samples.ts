@@ -5,6 +5,8 @@ export const BROKER: BrokerGroupSettings = {
   sessionTimeoutMs: 45_000,
   disconnectTimeoutMs: 10_000,
   disconnectTimeoutExplicit: false,
+  sessionTimeoutExplicit: false,
+  takeoverTimeoutExplicit: false,
   takeoverTimeoutMs: 0,
   allowsTakeovers: true,
   sessionTimeoutMsMin: 45_000,

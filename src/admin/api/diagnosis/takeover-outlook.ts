@@ -1,5 +1,6 @@
 import { sessionKey } from '../../../../actors/shard/shard-timers.ts';
 import { membersOfProcess } from '../../../../machines/state/process-members.ts';
+import { groupTimeoutOf } from '../../../../machines/state/takeover-timeout.ts';
 import {
   DOUBLING_EXPIRY_MS,
   doubledTimeoutOf,
@@ -23,7 +24,7 @@ export function takeoverOutlook(
   context: Pick<Context, 'group' | 'transient' | 'timers' | 'settings' | 'nowMs'>,
 ): TakeoverOutlook | undefined {
   const { group, transient, timers, settings } = context;
-  if (settings.takeoverTimeoutMs === 0) return undefined;
+  if (groupTimeoutOf(group, settings) === 0) return undefined;
   const view = { group, transient, context };
   const process = measureSilence(
     view,
@@ -68,7 +69,7 @@ export function falseRemoval(context: Context): Draft | undefined {
   return {
     kind: 'falseRemoval',
     severity: 'warning',
-    text: `${who(members, context)} returned after a removal for silence; ${members.length === 1 ? 'its' : 'their longest'} takeover timeout is ${duration(takeoverTimeoutOf(view, members))} instead of ${duration(settings.takeoverTimeoutMs)}, until ${duration(DOUBLING_EXPIRY_MS)} pass without an overdue heartbeat`,
+    text: `${who(members, context)} returned after a removal for silence; ${members.length === 1 ? 'its' : 'their longest'} takeover timeout is ${duration(takeoverTimeoutOf(view, members))} instead of ${duration(groupTimeoutOf(group, settings))}, until ${duration(DOUBLING_EXPIRY_MS)} pass without an overdue heartbeat`,
     advice:
       "Raise streams.takeover.timeout.ms to the instance's longest pause plus 2 s, which also ends this warning. Look for long garbage collections, and for a retry.backoff.ms above 1000.",
     members,

@@ -70,7 +70,7 @@ final class ApplicationProperties {
     return Optional.of(
         """
         %s=%s has no effect with the streams protocol, so remove it. By default, the tasks of a \
-        failed host wait 45 s. To resume sooner after a failure, read the risks in \
+        failed host wait up to 45 s. To resume sooner after a failure, read the risks in \
         docs/failures.md, and run: headgate groups config %s \
         --set streams.takeover.timeout.ms=%s --set streams.takeover.standby.required=false\
         """

@@ -45,7 +45,7 @@ final class ApplicationPropertiesTest {
       assertEquals(
           Optional.of(
               "session.timeout.ms=10000 has no effect with the streams protocol, so remove it. By"
-                  + " default, the tasks of a failed host wait 45 s. To resume sooner after a"
+                  + " default, the tasks of a failed host wait up to 45 s. To resume sooner after a"
                   + " failure, read the risks in docs/failures.md, and run:"
                   + " headgate groups config 'my app'"
                   + " --set streams.takeover.timeout.ms=10000"
