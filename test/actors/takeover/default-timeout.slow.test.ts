@@ -116,8 +116,8 @@ describe('the default takeover timeout', () => {
   it('counts from the extension of a session', async () => {
     const group = await start();
     await freeze(group, 'a1');
-    for (let extension = 0; extension < 3; extension++) {
-      await group.run(15_000);
+    for (let extension = 0; extension < 6; extension++) {
+      await group.run(5_000);
       group.harness.router.extendSession(GROUP_ID, 'a1');
     }
     await group.run(6_000);
