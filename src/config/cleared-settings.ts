@@ -4,7 +4,7 @@
  */
 
 import type { ConfigIssue } from './config-error.ts';
-import { isSettingName, settingsByName } from './definitions.ts';
+import { isSettingName, type SettingName, settingsByName } from './definitions.ts';
 import type { Entry } from './entries.ts';
 import { listenerSecuritySettings } from './settings/listener-security.ts';
 import { upstreamSecuritySettings } from './settings/upstream-security.ts';
@@ -35,20 +35,29 @@ export function* clearedSettingIssues(entries: readonly Entry[]): Iterable<Confi
     if (settingsByName[name].parse(effective.text.trim()) === undefined) continue;
     const isEmptyVariable = effective.source === 'environment' && effective.text.trim() === '';
     const issue = isEmptyVariable
-      ? (emptyVariableIssue(effective, occurrences) ?? repeatedKeyIssue(occurrences.at(-2)))
+      ? (emptyVariableIssue(name, effective, occurrences) ?? repeatedKeyIssue(occurrences.at(-2)))
       : repeatedKeyIssue(effective);
     if (issue !== undefined) yield issue;
   }
 }
 
+/** Refuses an empty variable if a file or the setting's default gives a protection. */
 function emptyVariableIssue(
-  { name, key, location }: Entry,
+  name: SettingName,
+  { key, location }: Entry,
   all: readonly Entry[],
 ): ConfigIssue | undefined {
-  const cleared = all.findLast(({ text }) => strength(text) > 0);
+  const cleared = all.findLast(({ text }) => strength(text) > 0) ?? protectingDefault(name);
   if (cleared === undefined) return undefined;
   const reason = `the variable is empty, which would clear ${cleared.key} (${cleared.location}). Give the variable a value, or unset it. To clear the setting, use "--set ${name}=".`;
   return { key, location, actual: null, reason };
+}
+
+/** Describes the setting's default if that is a protection, such as the check of host names. */
+function protectingDefault(name: SettingName): Pick<Entry, 'key' | 'location'> | undefined {
+  const value = settingsByName[name].defaultFor('kip');
+  if (typeof value !== 'string' || strength(value) === 0) return undefined;
+  return { key: name, location: `by default "${value}"` };
 }
 
 function repeatedKeyIssue(entry: Entry | undefined): ConfigIssue | undefined {

@@ -41,6 +41,7 @@ Settings come from these sources, in order of precedence:
 4. The default. Where two defaults are listed, \`protocol.profile\` selects one.
 
 An empty variable may not clear a file's security setting or upstream cluster. Nor may a repeated key, with an empty value, \`PLAINTEXT\`, \`none\` or \`requested\`.
+An empty variable may not turn off the check of the brokers' host names either, even without a file.
 To clear such a setting, use \`--set name=\`.
 
 If the configuration is invalid, Headgate reports up to 200 errors and exits with code 2. Kafka broker settings that are not listed

@@ -1,9 +1,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'chai';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { loadClientProperties } from '../../src/config/client-properties.ts';
+import { settingNames, settingsByName } from '../../src/config/definitions.ts';
 import { type Environment, environmentKey } from '../../src/config/entries.ts';
 import { ReloadingFiles } from '../../src/security/reloading-files.ts';
 import { FakeIo } from '../support/fake-io.ts';
@@ -52,6 +54,38 @@ describe('clearing a security setting', () => {
         );
     });
   }
+
+  describe("of the check of the brokers' host names, which is on by default", () => {
+    const CHECK = 'upstream.ssl.endpoint.identification.algorithm';
+    const VARIABLE = environmentKey(CHECK);
+    const TLS = 'upstream.bootstrap.servers=localhost:1\nupstream.security.protocol=SSL\n';
+
+    it('refuses an empty variable although no file has the setting', () => {
+      for (const empty of ['', ' '])
+        expect(() => load(TLS, { [VARIABLE]: empty })).to.throw(
+          `${VARIABLE} (environment): the variable is empty, which would clear ${CHECK} (by default "https"). Give the variable a value, or unset it. To clear the setting, use "--set ${CHECK}=".`,
+        );
+    });
+
+    it('turns the check off with --set or in a file', () => {
+      const configs = [
+        load(TLS),
+        load(TLS, { [VARIABLE]: '' }, [`${CHECK}=`]),
+        load(`${TLS}${CHECK}=`),
+      ];
+      expect(configs.map(({ values }) => values[CHECK])).to.deep.equal(['https', '', '']);
+    });
+  });
+
+  it('lets no empty variable replace the default of any setting', () => {
+    const changed = settingNames.filter((name) => {
+      const parsed = settingsByName[name].parse('');
+      return parsed && !isDeepStrictEqual(parsed.value, settingsByName[name].defaultFor('kip'));
+    });
+    expect(changed).not.to.be.empty;
+    for (const name of changed)
+      expect(() => load('', { [environmentKey(name)]: '' }), name).to.throw('variable is empty');
+  });
 
   it('refuses a repeated key that turns a protection off by name', () => {
     for (const text of [

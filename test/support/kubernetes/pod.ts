@@ -2,8 +2,9 @@
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { loadConfig } from '../../../src/cli/load-config.ts';
 import type { SettingValues } from '../../../src/config/definitions.ts';
-import { resolveConfig } from '../../../src/config/resolve.ts';
 import { projectRoot } from '../oracle.ts';
 import { inTemporaryFolder } from '../temporary-folder.ts';
 import { containerOf, findObject, type Manifest } from './manifest.ts';
@@ -55,10 +56,12 @@ export function preparePod(
   return { args, environment: { ...Object.fromEntries(image), ...defined } };
 }
 
-/** Returns the settings that the pod's variables and files give. Rejects if they are invalid. */
+/** Returns the settings that the pod's arguments, variables and files give. Rejects if they are invalid. */
 export function podSettings(manifest: Manifest, secrets: Secrets): Promise<SettingValues> {
   return inTemporaryFolder(async (folder) => {
-    const { environment } = preparePod(manifest, secrets, folder);
-    return resolveConfig({ environment }).config.values;
+    const { args, environment } = preparePod(manifest, secrets, folder);
+    const options = { set: { type: 'string', multiple: true } } as const;
+    const { values: flags } = parseArgs({ args: args.slice(1), options });
+    return loadConfig(flags, { environment }).config.values;
   });
 }

@@ -2,6 +2,13 @@
 {{- $settings := include "headgate.plainSettings" . | fromJson }}
 {{- $mounted := include "headgate.mountedSettings" . | fromJson }}
 {{- $adminToken := include "headgate.adminTokenSecret" . | fromJson }}
+{{- $args := list }}
+{{- /* A reference to an empty variable is an error, even if image.tag names an earlier release. */}}
+{{- if $adminToken.name }}{{ $args = list "admin.token=${env:HEADGATE_ADMIN_TOKEN}" }}{{ end }}
+{{- /* An empty setting becomes an argument, because Headgate refuses an empty variable that would turn off a protection. */}}
+{{- range $name, $text := $settings }}
+{{- if not (trim $text) }}{{ $args = append $args (print $name "=") }}{{ end }}
+{{- end }}
 {{- $securityContext := dict
   "runAsNonRoot" true "readOnlyRootFilesystem" true "allowPrivilegeEscalation" false
   "capabilities" (dict "drop" (list "ALL")) "seccompProfile" (dict "type" "RuntimeDefault")
@@ -75,9 +82,8 @@ spec:
           {{- with .Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}
-          {{- if $adminToken.name }}
-          # A reference to an empty variable is an error, even if image.tag names an earlier release.
-          args: [serve, --set, "admin.token=${env:HEADGATE_ADMIN_TOKEN}"]
+          {{- with $args }}
+          args: [serve{{ range . }}, --set, {{ quote . }}{{ end }}]
           {{- end }}
           env:
             - name: NAMESPACE
@@ -100,8 +106,10 @@ spec:
               value: "127.0.0.1:{{ . }}"
             {{- end }}
             {{- range $name, $text := $settings }}
+            {{- if trim $text }}
             - name: HEADGATE_{{ $name | upper | replace "." "_" }}
               value: {{ quote $text }}
+            {{- end }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
