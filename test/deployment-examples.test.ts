@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { parse } from 'yaml';
@@ -86,6 +86,26 @@ describe('the deployment examples', () => {
     for (const file of ['application.yaml', 'static-application.yaml']) {
       const lines = read(file).split('\n');
       expect(lines.map((line) => line.trim())).to.include.members(advised ?? []);
+    }
+  });
+
+  it('use exactly-once wherever they have a takeover timeout', () => {
+    const files = readdirSync(pathOf('.')).filter(
+      (file) => file.endsWith('.yaml') && read(file).includes('takeover.timeout.ms'),
+    );
+    expect(files).not.to.be.empty;
+    for (const file of files)
+      expect(read(file), file).to.match(/^ +processing\.guarantee=exactly_once_v2$/m);
+  });
+
+  it('have all four properties of direct mode, for code that does not call Headgate.configure', () => {
+    const page = readFileSync(join(projectRoot, 'docs/applications.md'), 'utf8');
+    const block = /^## In direct mode$.*?^```properties\n(.*?)\n```$/ms.exec(page)?.[1] ?? '';
+    const required = block.replace('headgate.example.com', 'headgate').split('\n').slice(-4);
+    expect(required).to.have.length(4);
+    for (const file of ['direct-application.yaml', 'direct-statefulset.yaml']) {
+      const lines = read(file).split('\n');
+      expect(lines.map((line) => line.trim())).to.include.members(required, file);
     }
   });
 

@@ -55,7 +55,11 @@ spec:
                 client.id=$(POD_NAME)
                 state.dir=/var/lib/streams/state
                 bootstrap.servers=broker1:9092,broker2:9092
+                # These four properties select direct mode, also if the code does not call Headgate.configure.
+                group.protocol=streams
                 headgate.bootstrap.servers=headgate:9092
+                default.client.supplier=io.headgate.streams.DirectClientSupplier
+                __internal.consumer.wrapper__=io.headgate.streams.DirectConsumer
           # The application must answer with status 200 only in the state RUNNING.
           startupProbe:
             httpGet: { path: /running, port: 8080 }

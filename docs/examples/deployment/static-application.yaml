@@ -63,6 +63,9 @@ spec:
                 state.cleanup.dir.max.age.ms=21600000
                 bootstrap.servers=headgate:9092
                 group.protocol=streams
+                # The takeover timeout needs exactly-once. Under at-least-once, a live pod that is removed
+                # can overwrite newer state and output.
+                processing.guarantee=exactly_once_v2
                 # A lost node closes no connection, and a client waits for each of them in turn.
                 request.timeout.ms=10000
                 admin.default.api.timeout.ms=10000
