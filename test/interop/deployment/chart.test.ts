@@ -33,6 +33,12 @@ const CERTIFICATES_ASKED = { ...CLIENT_KEYS.tls, clientAuth: 'requested' };
 /** The values with which every client must authenticate. */
 const AUTHENTICATED = { SASL: { sasl: SASL }, certificates: { tls: CLIENT_KEYS.tls } };
 const POD_MONITOR = { podMonitor: { enabled: true } };
+const ADMIN_CERTIFICATE = {
+  secretSettings: {
+    'admin.ssl.certificate.location': { name: 'admin-tls', key: 'tls.crt' },
+    'admin.ssl.key.location': { name: 'admin-key', key: 'tls.key' },
+  },
+};
 const TLS_BROKERS = { brokers: { tls: { enabled: true } } };
 
 const loadBalancer = (loadBalancerSourceRanges?: unknown) => ({
@@ -116,6 +122,19 @@ const REFUSALS: readonly (readonly [values: object, message: RegExp])[] = [
       /scrapeAnnotations cannot give Prometheus the token .* Set it to false/,
     ] as const,
   ]),
+  [
+    { ...ADMIN_CERTIFICATE, monitoring: POD_MONITOR, admin: { tokenSecret: SECRET_KEY } },
+    /podMonitor needs admin\.readTokenSecret\.name, because it scrapes the admin port/,
+  ],
+  [
+    {
+      ...ADMIN_CERTIFICATE,
+      sasl: SASL,
+      monitoring: POD_MONITOR,
+      admin: { readTokenSecret: SECRET_KEY },
+    },
+    /podMonitor needs admin\.tokenSecret\.name.* stays on loopback/,
+  ],
   ...['admin-token', 'peer-secret'].map(
     (key) =>
       [
@@ -433,6 +452,60 @@ extendedSuite('the Helm chart', function () {
         .and.not.to.have.property('loadBalancerSourceRanges');
     });
   }
+
+  for (const [name, values] of Object.entries({ ...AUTHENTICATED, 'no authentication': {} })) {
+    it(`has the PodMonitor scrape an admin port with a certificate, and verify it, with ${name}`, async () => {
+      const monitored = { ...values, ...ADMIN_CERTIFICATE, admin: TOKENS, monitoring: POD_MONITOR };
+      const manifest = await renderChart(monitored, { release: 'b' });
+      const { spec } = findObject(manifest, 'PodMonitor', 'b-headgate');
+      expect(spec.podMetricsEndpoints).to.deep.equal([
+        {
+          port: 'admin',
+          scheme: 'https',
+          tlsConfig: {
+            ca: { secret: { name: 'admin-tls', key: 'ca.crt' } },
+            serverName: 'b-headgate-admin',
+          },
+          authorization: { type: 'Bearer', credentials: { name: 'headgate', key: 'read-token' } },
+        },
+      ]);
+      expect(findObject(manifest, 'Deployment', 'b-headgate').spec.template.spec).to.containSubset({
+        containers: [
+          {
+            ports: [{ name: 'admin', containerPort: 10_093 }],
+            readinessProbe: { httpGet: { port: 'metrics' } },
+          },
+        ],
+      });
+    });
+  }
+
+  it('has the PodMonitor scrape the metrics port once the certificate is removed', async () => {
+    const secretSettings = Object.fromEntries(
+      Object.keys(ADMIN_CERTIFICATE.secretSettings).map((name) => [name, null]),
+    );
+    const manifest = await renderChart({ secretSettings, admin: TOKENS, monitoring: POD_MONITOR });
+    const { spec } = findObject(manifest, 'PodMonitor');
+    expect(spec.podMetricsEndpoints).to.deep.equal([{ port: 'metrics' }]);
+  });
+
+  it('passes an empty setting as an argument, and not as a variable', async () => {
+    const check = 'upstream.ssl.endpoint.identification.algorithm';
+    const tokenArgs = ['--set', `admin.token=\${env:HEADGATE_ADMIN_TOKEN}`];
+    for (const [admin, empty, otherArgs] of [
+      [{}, '', []],
+      [TOKENS, ' ', tokenArgs],
+    ] as const) {
+      const settings = { [check]: empty, 'admin.allowed.hosts': [] };
+      const values = { ...TLS_BROKERS, tls: { secretName: 'tls' }, admin, settings };
+      const manifest = await renderChart(values);
+      const { args, env } = containerOf(manifest);
+      const emptyArgs = ['--set', 'admin.allowed.hosts=', '--set', `${check}=`];
+      expect(args).to.deep.equal(['serve', ...otherArgs, ...emptyArgs]);
+      expect(env.filter(({ value }) => value?.trim() === '')).to.deep.equal([]);
+      expect(await podSettings(manifest, SECRETS)).to.include({ [check]: '' });
+    }
+  });
 
   it('needs no token while a client can connect without a certificate', async () => {
     const monitoring = { ...POD_MONITOR, scrapeAnnotations: true };

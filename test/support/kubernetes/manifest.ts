@@ -56,6 +56,11 @@ type Specs = {
     readonly jobLabel: string;
     readonly podMetricsEndpoints: readonly {
       readonly port: string;
+      readonly scheme?: string;
+      readonly tlsConfig?: {
+        readonly ca: { readonly secret: { readonly name: string; readonly key: string } };
+        readonly serverName: string;
+      };
       readonly authorization?: {
         readonly type: string;
         readonly credentials: { readonly name: string; readonly key: string };

@@ -57,7 +57,7 @@ admin:
   # Without this value, the admin port stays on each pod's loopback address. If clients authenticate,
   # with SASL or tls.clientAuth: required, its token is then the key admin-token of peerSecret's Secret.
   tokenSecret: { name: "", key: admin-token }
-  # A second token, which only reads. If clients authenticate, Prometheus needs it.
+  # A second token, which only reads. Prometheus needs it if clients authenticate, or if the admin port has a certificate.
   readTokenSecret: { name: "", key: read-token }
 
 ports:
@@ -93,12 +93,14 @@ monitoring:
   # Adds the prometheus.io annotations to the pods. They carry no token, so this is refused if clients authenticate.
   scrapeAnnotations: false
   # Needs the Prometheus Operator. The labels are those by which your Prometheus selects monitors.
-  # If clients authenticate, it needs admin.readTokenSecret, and sends that token.
+  # If the admin port has a certificate, it scrapes that port with TLS; see README.md.
+  # In that case, or if clients authenticate, it needs admin.readTokenSecret, and sends that token.
   podMonitor:
     enabled: false
     labels: {}
 
 # Other settings of docs/reference/settings.md, such as `log.level: debug`. A list is joined with commas.
+# An empty value is passed to the server as `--set NAME=`, so commands under `kubectl exec` do not see it.
 settings: {}
 
 # Settings that are secrets or files (*.location), each from the key of a Secret:

@@ -1,8 +1,12 @@
 /** A real Prometheus on the cluster's node. It ends with the cluster. */
 
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { expect } from 'chai';
+import { parse } from 'yaml';
 import type { Cluster } from '../../../support/kubernetes/cluster.ts';
+import { findObject, parseManifest } from '../../../support/kubernetes/manifest.ts';
+import { projectRoot } from '../../../support/oracle.ts';
 
 const ADDRESS = '127.0.0.1:9090';
 const TARGETS_FILE = 'targets.json';
@@ -34,34 +38,94 @@ type Target = {
   readonly lastError: string;
 };
 
+function writeConfig(cluster: Cluster, jobs: readonly object[]): void {
+  const config = { global: { scrape_interval: '3s' }, scrape_configs: jobs };
+  writeFileSync(join(cluster.folder, 'prometheus.yml'), JSON.stringify(config));
+}
+
 /** The job `headgate` sends the token in this file of the cluster's folder, and `anonymous` sends none. */
 export async function startPrometheus(cluster: Cluster, tokenFile: string): Promise<void> {
   const discovery = { file_sd_configs: [{ files: [TARGETS_FILE], refresh_interval: '1s' }] };
-  const config = {
-    global: { scrape_interval: '3s' },
-    scrape_configs: [
-      { job_name: 'headgate', authorization: { credentials_file: tokenFile }, ...discovery },
-      { job_name: 'anonymous', ...discovery },
-    ],
-  };
-  writeFileSync(join(cluster.folder, 'prometheus.yml'), JSON.stringify(config));
+  writeConfig(cluster, [
+    { job_name: 'headgate', authorization: { credentials_file: tokenFile }, ...discovery },
+    { job_name: 'anonymous', ...discovery },
+  ]);
   await cluster.shell(`
     kubectl apply -f - <<<'${JSON.stringify(POD_MONITORS)}'
     setsid --fork prometheus --config.file=prometheus.yml --storage.tsdb.path=tsdb \\
-      --web.listen-address=${ADDRESS} </dev/null &>prometheus.log
+      --web.listen-address=${ADDRESS} --web.enable-lifecycle </dev/null &>prometheus.log
     curl --silent --fail --retry 30 --retry-delay 1 --retry-all-errors http://${ADDRESS}/-/ready`);
 }
 
-/** Points both jobs at Headgate's current pods. Returns the error or the health of each, by job. */
+/** Replaces all jobs by these, which are given by name. */
+export async function replaceJobs(cluster: Cluster, jobs: Record<string, object>): Promise<void> {
+  writeConfig(
+    cluster,
+    Object.entries(jobs).map(([name, job]) => ({ ...job, job_name: name })),
+  );
+  await cluster.shell(`curl --silent --fail-with-body --request POST http://${ADDRESS}/-/reload`);
+}
+
+/** Translates the installed PodMonitor, which must use TLS, into a job, in place of the operator. */
+export async function podMonitorJob(cluster: Cluster) {
+  const monitor = parseManifest(await cluster.shell('kubectl get podmonitor headgate -o yaml'));
+  const { selector, podMetricsEndpoints } = findObject(monitor, 'PodMonitor').spec;
+  const { port, scheme, tlsConfig, authorization } = podMetricsEndpoints[0] ?? {};
+  if (!tlsConfig || !authorization) expect.fail('The PodMonitor lacks TLS or a token');
+  const readSecret = async ({ name, key }: { name: string; key: string }) => {
+    const template = `{{index .data "${key}" | base64decode}}`;
+    await cluster.shell(`kubectl get secret ${name} -o 'go-template=${template}' >${name}.${key}`);
+    return `${name}.${key}`;
+  };
+  const keep = (label: string, regex: string | undefined) => ({
+    action: 'keep',
+    source_labels: [`__meta_kubernetes_pod_${label}`],
+    regex,
+  });
+  const kubeconfig = await cluster.shell('printf %s "$KUBECONFIG"');
+  return {
+    kubernetes_sd_configs: [{ role: 'pod', kubeconfig_file: kubeconfig }],
+    relabel_configs: [
+      ...Object.entries(selector.matchLabels).map(([name, value]) => keep(`label_${name}`, value)),
+      keep('container_port_name', port),
+    ],
+    scheme,
+    tls_config: {
+      ca_file: await readSecret(tlsConfig.ca.secret),
+      server_name: tlsConfig.serverName,
+    },
+    authorization: {
+      type: authorization.type,
+      credentials_file: await readSecret(authorization.credentials),
+    },
+  };
+}
+
+/** Returns the manual's job for the admin port, with Headgate's pods as its targets. It uses `ca.crt` and `read-token` of the cluster's folder. */
+export async function manualJob(cluster: Cluster, serverName: string): Promise<object> {
+  const page = readFileSync(join(projectRoot, 'docs/monitoring.md'), 'utf8');
+  const block = /^### Scraping the admin port$.*?^```yaml\n(.*?)^```$/ms.exec(page)?.[1] ?? '';
+  const [job] = parse(block).scrape_configs;
+  const port = job.static_configs[0].targets[0].split(':')[1];
+  const targets = (await cluster.pods('headgate')).map(({ address }) => `${address}:${port}`);
+  await cluster.shell('mkdir -p headgate; cp ca.crt read-token headgate');
+  const tlsConfig = { ...job.tls_config, server_name: serverName };
+  return { ...job, tls_config: tlsConfig, static_configs: [{ targets }] };
+}
+
+/** Points the jobs of `startPrometheus` at Headgate's current pods. Returns the error or the health of each pod, by job. */
 export async function scrapeResults(cluster: Cluster): Promise<Record<string, string[]>> {
-  const targets = (await cluster.pods('headgate')).map(({ address }) => `${address}:10094`);
+  const addresses = (await cluster.pods('headgate')).map(({ address }) => address);
+  const targets = addresses.map((address) => `${address}:10094`);
   writeFileSync(join(cluster.folder, TARGETS_FILE), JSON.stringify([{ targets }]));
   const response = await cluster.shell(`curl --silent http://${ADDRESS}/api/v1/targets`);
   const active: readonly Target[] = JSON.parse(response).data.activeTargets;
   const results: Record<string, string[]> = {};
   for (const { scrapePool, scrapeUrl, health, lastError } of active) {
-    if (!targets.includes(new URL(scrapeUrl).host)) continue;
-    results[scrapePool] = [...(results[scrapePool] ?? []), lastError || health];
+    if (!addresses.includes(new URL(scrapeUrl).hostname)) continue;
+    // The text before a certificate's error has the target's address, and depends on the release of Go.
+    const error = lastError.replace(/.*(?=x509:)/, '');
+    results[scrapePool] = [...(results[scrapePool] ?? []), error || health];
   }
   return results;
 }

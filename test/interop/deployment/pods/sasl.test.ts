@@ -16,7 +16,13 @@ import { createAuthority, writeIdentity } from '../../../support/security/certif
 import { waitFor } from '../../../support/wait-for.ts';
 import { loadReleasedImage } from './images.ts';
 import { APPLICATIONS, Progress } from './progress.ts';
-import { scrapeResults, startPrometheus } from './prometheus.ts';
+import {
+  manualJob,
+  podMonitorJob,
+  replaceJobs,
+  scrapeResults,
+  startPrometheus,
+} from './prometheus.ts';
 import {
   applicationWith,
   awaitRollout,
@@ -31,6 +37,7 @@ const UPGRADE = `helm upgrade headgate ${EXAMPLES}/chart --reuse-values`;
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required';
 const REPLICAS = 2;
 const UNAUTHORIZED = 'server returned HTTP status 401 Unauthorized';
+const ONLY_WITH_TOKEN = { headgate: 'up', anonymous: UNAUTHORIZED };
 
 const BROKER_SETTINGS = [
   'listeners=PLAINTEXT://:9092,SECURE://:9093,CONTROLLER://127.0.0.1:9094',
@@ -78,12 +85,11 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
     write(`${name}.yaml`, applicationWith(manifest, properties));
   }
 
-  /** Waits until Prometheus has these results for every pod, with the read token and without one. */
-  async function expectScrapes(withToken: string, withoutToken: string): Promise<void> {
-    const expected = {
-      headgate: Array(REPLICAS).fill(withToken),
-      anonymous: Array(REPLICAS).fill(withoutToken),
-    };
+  /** Waits until each job of Prometheus has its result for every pod. */
+  async function expectScrapes(resultByJob: Record<string, string>): Promise<void> {
+    const expected = Object.fromEntries(
+      Object.entries(resultByJob).map(([job, result]) => [job, Array(REPLICAS).fill(result)]),
+    );
     let results: unknown;
     const areExpected = async () => {
       results = await scrapeResults(cluster);
@@ -135,7 +141,7 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
       helm install headgate '${await releasedChart()}' --values released.json
       kubectl apply -f payments.yaml`);
     await settle();
-    await expectScrapes('up', UNAUTHORIZED);
+    await expectScrapes(ONLY_WITH_TOKEN);
     await progress.catchUp('payments', 0);
   });
 
@@ -149,7 +155,7 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
   });
 
   it("serves the metrics only with a token, which is the PodMonitor's", async () => {
-    await expectScrapes('up', UNAUTHORIZED);
+    await expectScrapes(ONLY_WITH_TOKEN);
     const monitor = parseManifest(await cluster.shell('kubectl get podmonitor headgate -o yaml'));
     const credentials = { name: 'headgate-read', key: 'read-token' };
     expect(findObject(monitor, 'PodMonitor').spec.podMetricsEndpoints).to.deep.equal([
@@ -207,6 +213,23 @@ extendedSuite('the chart with SASL, upgraded from the last release', function ()
       ${exec} curl --silent --show-error --cacert /run/admin/ca.crt --header "Authorization: Bearer $token" \\
         https://headgate-admin.default.svc:10093/groups/orders/scaling`);
     expect(JSON.parse(scaling)).to.have.property('lag');
-    await expectScrapes('up', UNAUTHORIZED);
+    await expectScrapes(ONLY_WITH_TOKEN);
+  });
+
+  it('is then scraped on the admin port, with a verified certificate and the read token', async () => {
+    const podMonitor = await podMonitorJob(cluster);
+    await replaceJobs(cluster, {
+      podMonitor,
+      manual: await manualJob(cluster, 'headgate-admin.default.svc'),
+      anonymous: { ...podMonitor, authorization: undefined },
+      otherName: { ...podMonitor, tls_config: { ...podMonitor.tls_config, server_name: 'other' } },
+    });
+    await expectScrapes({
+      podMonitor: 'up',
+      manual: 'up',
+      anonymous: UNAUTHORIZED,
+      otherName:
+        'x509: certificate is valid for headgate-admin, headgate-admin.default.svc, not other',
+    });
   });
 });

@@ -78,6 +78,11 @@ Only admin.tokenSecret also opens the admin port beyond loopback.
 {{- end -}}
 {{- end -}}
 
+{{/* The name of the Secret with the admin port's certificate. It is empty if that port serves HTTP. */}}
+{{- define "headgate.adminCertificateSecret" -}}
+{{- with get .Values.secretSettings "admin.ssl.certificate.location" }}{{ .name }}{{ end -}}
+{{- end -}}
+
 {{/* Takes the root context and a node id. */}}
 {{- define "headgate.brokerPort" -}}
 {{- $values := (first .).Values -}}
@@ -147,7 +152,7 @@ ports, which the Service must not expose.
 {{- toJson $mounted -}}
 {{- end -}}
 
-{{/* A JSON object with the settings that the container gets as plain environment variables. */}}
+{{/* A JSON object with the settings that the container gets as plain environment variables or, if empty, as arguments. */}}
 {{- define "headgate.plainSettings" -}}
 {{- $v := .Values -}}
 {{- $settings := dict

@@ -167,13 +167,18 @@ admin.readTokenSecret needs admin.tokenSecret.name.
 admin.readTokenSecret must differ from the admin token and peerSecret, which allow changes. Name a key with a random token of its own.
 {{- end }}
 {{- end }}
-{{- if include "headgate.authenticatesClients" . }}
-{{- if and $v.monitoring.podMonitor.enabled (not $v.admin.readTokenSecret.name) }}
-monitoring.podMonitor needs admin.readTokenSecret.name, because the metrics require a token when clients authenticate. Create that Secret with a token from "openssl rand -hex 32" in the key {{ $v.admin.readTokenSecret.key }}.
+{{- $authenticatesClients := include "headgate.authenticatesClients" . }}
+{{- if $v.monitoring.podMonitor.enabled }}
+{{- $scrapesAdminPort := include "headgate.adminCertificateSecret" . }}
+{{- if and $scrapesAdminPort (not $v.admin.tokenSecret.name) }}
+monitoring.podMonitor needs admin.tokenSecret.name, because it scrapes the admin port when that port has a certificate. Without that value, the port stays on loopback.
 {{- end }}
-{{- if $v.monitoring.scrapeAnnotations }}
+{{- if and (or $scrapesAdminPort $authenticatesClients) (not $v.admin.readTokenSecret.name) }}
+monitoring.podMonitor needs admin.readTokenSecret.name, because {{ if $scrapesAdminPort }}it scrapes the admin port when that port has a certificate{{ else }}the metrics require a token when clients authenticate{{ end }}. Create that Secret with a token from "openssl rand -hex 32" in the key {{ $v.admin.readTokenSecret.key }}.
+{{- end }}
+{{- end }}
+{{- if and $authenticatesClients $v.monitoring.scrapeAnnotations }}
 monitoring.scrapeAnnotations cannot give Prometheus the token that the metrics require when clients authenticate. Set it to false and set admin.readTokenSecret.name. Then use monitoring.podMonitor, or a scrape job named "headgate" that sends that token.
-{{- end }}
 {{- end }}
 {{- end }}
 
