@@ -11,6 +11,7 @@ import {
   FIRST_TAKEOVER_SEED,
 } from '../../bench/availability/random/generate-case.ts';
 import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
+import { FIRST_DEFAULT_TIMEOUT_SEED } from '../../bench/availability/random/overlapping/generate-group.ts';
 import { runBench, UsageError } from '../../bench/lib/run-bench.ts';
 import { integerParser, listParser, oneOf } from '../../src/cli/flags.ts';
 import { missingPrerequisite, searchApplications } from './search-applications.ts';
@@ -19,7 +20,7 @@ import { searchVerdicts } from './search-verdicts.ts';
 import { type SearchLimits, Tally } from './tally.ts';
 
 const SEED_MAX = 2 ** 31 - 1;
-/** A search from a random one of these batches stays below the highest seed. */
+/** A search from a random one of these batches stays below `FIRST_DEFAULT_TIMEOUT_SEED`. */
 const OVERLAPPING_BATCHES = 7_000_000;
 const DEFAULT_MINUTES = 20;
 const MODEL_NAMES = Object.keys(MODELS) as ModelName[];
@@ -45,6 +46,7 @@ const notes = `Without --models, --seeds and --applications, the models and the 
 The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is given. The first seed is random.
 The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout. From seed ${FIRST_OPTIONAL_STANDBY_SEED} on, it requires no standby.
 From seed ${FIRST_OVERLAPPING_SEED} on, they have the fault overlapping, which runs only if it or such a seed is named.
+From seed ${FIRST_DEFAULT_TIMEOUT_SEED} on, all of them have the default takeover timeout. A random first seed is always lower.
 The exit code is 1 if a seed violates a promise, or if the machine was too slow to judge a batch.`;
 
 const command = new Command('npm run search --')

@@ -229,6 +229,12 @@ export function hasChangelog({ kind }: Store): boolean {
   return kind !== 'unlogged' && kind !== 'globalTable';
 }
 
+/** Whether Headgate removes a silent instance of the group after 20 s, although the group has set no timeout. */
+export function hasDefaultTimeout(spec: ApplicationCase): boolean {
+  const { hasTakeoverTimeout, exactlyOnce, mode, standbys, isStatic } = spec;
+  return !hasTakeoverTimeout && exactlyOnce && mode === 'direct' && standbys > 0 && !isStatic;
+}
+
 /** Returns the case's `commit.interval.ms`, or the default of Kafka Streams for its guarantee. */
 export function commitIntervalMs({ timeouts, exactlyOnce }: ApplicationCase): number {
   return timeouts['commit.interval.ms'] ?? (exactlyOnce ? 100 : 30_000);

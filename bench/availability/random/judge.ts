@@ -1,6 +1,7 @@
 import { type ExceptionId, type Excuses, excuse } from '../../../test/support/exceptions.ts';
 import {
   type ApplicationCase,
+  hasDefaultTimeout,
   isDeferred,
   type NamedStore,
   PLACEMENT_TIMEOUTS,
@@ -29,6 +30,7 @@ import {
 import { findOverlappingFaults, type Harm } from './overlapping/find-faults.ts';
 import { findUnnoticedRemoval } from './overlapping/live-removals.ts';
 import {
+  fillsDefaultTimeout,
   findCauseOfSilence,
   findRemovalInFreeze,
   frozenMs,
@@ -174,8 +176,11 @@ class Judge {
     const { name, at } = removal;
     const cause = findCauseOfSilence(removal, this.#events, this.#isOverlapping);
     const text = `Promise 1: ${name} was removed for a silence that no kill, freeze or cut explains.`;
-    const hasTimeout = this.#spec.hasTakeoverTimeout || !this.#isOverlapping;
-    this.#violate(removal, text, hasTimeout ? cause && 'takeoverTimeout' : undefined);
+    const isExplained =
+      this.#spec.hasTakeoverTimeout || !this.#isOverlapping
+        ? cause !== undefined
+        : hasDefaultTimeout(this.#spec) && fillsDefaultTimeout(removal, this.#events);
+    this.#violate(removal, text, isExplained ? 'takeoverTimeout' : undefined);
     if (isRefutedByOutput(removal, cause, this.#outputs))
       this.#violate(removal, `Promise 1: ${name} was removed for writing nothing, but had output.`);
     if (cause?.type !== 'freeze') return;

@@ -4,6 +4,7 @@
 export const ACCEPTABLE_LAG = 10_000;
 export const HEARTBEAT_INTERVAL_MS = 5000;
 export const SESSION_TIMEOUT_MS = 45_000;
+const DEFAULT_TAKEOVER_TIMEOUT_MS = 20_000;
 /** The clients' default. A request to a silent peer may take this long to be sent again. */
 export const REQUEST_TIMEOUT_MS = 30_000;
 
@@ -17,6 +18,8 @@ export const REMOVAL_MS_MAX = SESSION_TIMEOUT_MS + 2 * HANDOVER_MS_MAX;
 export const PAUSE_MS_MAX = HEARTBEAT_INTERVAL_MS;
 /** A live process was heard at most two intervals of 1 s ago, so a shorter failure cannot fill a takeover timeout of 4 s. */
 export const SILENCE_MS_MIN = 2000;
+/** A live process was heard at most an interval and a second ago, so a shorter failure cannot fill the default timeout. */
+export const DEFAULT_SILENCE_MS_MIN = DEFAULT_TAKEOVER_TIMEOUT_MS - HEARTBEAT_INTERVAL_MS - 1000;
 /** A process that continues after a freeze sends its overdue heartbeats within this time. */
 export const WAKE_UP_MS_MAX = 1500;
 /** Three measurements that are 2 s apart must show that a process writes nothing. */

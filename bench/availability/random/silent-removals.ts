@@ -1,5 +1,11 @@
 import type { JournalEntry } from '../../../actors/ports.ts';
-import { HANDOVER_MS_MAX, NO_WRITES_MS_MIN, SILENCE_MS_MIN, WAKE_UP_MS_MAX } from './limits.ts';
+import {
+  DEFAULT_SILENCE_MS_MIN,
+  HANDOVER_MS_MAX,
+  NO_WRITES_MS_MIN,
+  SILENCE_MS_MIN,
+  WAKE_UP_MS_MAX,
+} from './limits.ts';
 import {
   type Cut,
   type Freeze,
@@ -8,6 +14,7 @@ import {
   type Output,
   type SilentRemoval,
 } from './observation.ts';
+import { type Period, uncoveredMs } from './overlapping/fault-periods.ts';
 
 const REMOVAL_REASON = /^(\S+) was removed because its process was silent for /;
 const CHANGELOG_EVIDENCE = ', and wrote nothing';
@@ -55,9 +62,7 @@ export function findCauseOfSilence(
   mayExitWithoutLeave = false,
 ): Observation | undefined {
   const own = events.filter((event) => 'name' in event && event.name === name);
-  const joinedAt =
-    own.find((event) => event.type === 'membership' && memberIds.includes(event.memberId ?? ''))
-      ?.at ?? Infinity;
+  const joinedAt = joinTimeOf(memberIds, own);
   return own.findLast((event) => {
     if (at - event.at < SILENCE_MS_MIN) return false;
     if (event.type === 'freeze' || event.type === 'cut')
@@ -66,6 +71,27 @@ export function findCauseOfSilence(
     const hasEnded = event.type === 'kill' || (event.type === 'stopped' && mayExitWithoutLeave);
     return hasEnded && joinedAt <= event.at;
   });
+}
+
+/**
+ * Whether the removed process could not send heartbeats for long enough to reach the default takeover timeout.
+ * Its freezes, its cuts from Headgate and the time since its exit count together, if they leave no gap.
+ *
+ * @param events The case's observations, in order.
+ */
+export function fillsDefaultTimeout(
+  { name, at, memberIds }: SilentRemoval,
+  events: readonly Observation[],
+): boolean {
+  const own = events.filter((event) => 'name' in event && event.name === name);
+  const joinedAt = joinTimeOf(memberIds, own);
+  const silences = own.flatMap((event): Period | [] => {
+    if (event.type === 'freeze' || (event.type === 'cut' && event.from !== 'brokers'))
+      return { from: event.at, to: endOf(event) + WAKE_UP_MS_MAX };
+    const hasExited = event.type === 'kill' || event.type === 'stopped';
+    return hasExited && joinedAt <= event.at ? { from: event.at, to: Infinity } : [];
+  });
+  return uncoveredMs({ from: at - DEFAULT_SILENCE_MS_MIN, to: at }, silences) === 0;
 }
 
 /**
@@ -116,6 +142,13 @@ export function frozenMs(
     .filter((freeze) => freeze.name === name)
     .map((freeze) => Math.max(0, Math.min(to, endOf(freeze)) - Math.max(from, freeze.at)))
     .reduce((sum, ms) => sum + ms, 0);
+}
+
+function joinTimeOf(memberIds: readonly string[], events: readonly Observation[]): number {
+  const join = events.find(
+    (event) => event.type === 'membership' && memberIds.includes(event.memberId ?? ''),
+  );
+  return join?.at ?? Infinity;
 }
 
 function endOf({ at, lengthMs }: Freeze | Cut): number {

@@ -1,6 +1,9 @@
 import { createHash } from 'node:crypto';
 import { expect } from 'chai';
-import type { ApplicationCase } from '../../../bench/availability/random/application-case.ts';
+import {
+  type ApplicationCase,
+  hasDefaultTimeout,
+} from '../../../bench/availability/random/application-case.ts';
 import {
   BATCH_SIZE,
   batchOf,
@@ -11,6 +14,7 @@ import { GroupView } from '../../../bench/availability/random/group-view.ts';
 import { judge } from '../../../bench/availability/random/judge.ts';
 import type { Observation, ThreadFailure } from '../../../bench/availability/random/observation.ts';
 import { EVENT_KINDS, nameOf } from '../../../bench/availability/random/overlapping/events.ts';
+import { FIRST_DEFAULT_TIMEOUT_SEED } from '../../../bench/availability/random/overlapping/generate-group.ts';
 import { readRemovals } from '../../../bench/availability/random/overlapping/live-removals.ts';
 import { batchesOf } from '../../search/search-applications.ts';
 import {
@@ -116,6 +120,16 @@ describe('the fault overlapping', () => {
       expect(strict).to.deep.include({ exactlyOnce: false, timeouts: {} });
       expect(strict).not.to.have.property('hasTakeoverTimeout');
     }
+  });
+
+  it('gives some groups the default takeover timeout, and all groups of the last seeds', () => {
+    expect(batches.flat().filter(hasDefaultTimeout)).not.to.deep.equal([]);
+    const last = Array.from({ length: 20 }, (_, index) =>
+      generateCase(FIRST_DEFAULT_TIMEOUT_SEED + index),
+    );
+    expect(last.filter((each) => hasDefaultTimeout(each) && !each.keepsSessions)).to.have.length(
+      20,
+    );
   });
 });
 

@@ -1,7 +1,7 @@
 /** Counts what the cases of a batch have covered, and the harm that they have shown, whether or not it is excused. */
 
 import type { Tally } from '../../../../test/search/tally.ts';
-import type { ApplicationCase } from '../application-case.ts';
+import { type ApplicationCase, hasDefaultTimeout } from '../application-case.ts';
 import type { Verdict } from '../judge.ts';
 import { isTaskLoss, type Observation } from '../observation.ts';
 import type { StoredCase } from '../stored-case.ts';
@@ -22,6 +22,7 @@ const COUNTED_TYPES: Readonly<Partial<Record<Observation['type'], string>>> = {
   drained: 'safe drains',
   drainFailed: 'failed drains',
   fenced: 'fenced members',
+  silentRemoval: 'removals for silence',
   wiped: 'wiped tasks',
 };
 
@@ -35,6 +36,7 @@ export function summarizeBatch(cases: readonly JudgedCase[], tally: Tally): void
       tally.count(`${guarantee}, ${command}: ${name}`, harm?.[field as keyof Harm] ?? 0);
     for (const [type, name] of Object.entries(COUNTED_TYPES))
       tally.count(name, observations.filter((event) => event.type === type).length);
+    tally.count('groups with the default takeover timeout', Number(hasDefaultTimeout(spec)));
     tally.count('lost tasks', observations.filter(isTaskLoss).length);
   }
   const groups = cases.map(({ spec, observations }) => {

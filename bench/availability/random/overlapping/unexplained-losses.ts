@@ -1,6 +1,6 @@
 /** Finds the removals, fencing, lost tasks and wiped state that no fault explains. */
 
-import type { ApplicationCase } from '../application-case.ts';
+import { type ApplicationCase, hasDefaultTimeout } from '../application-case.ts';
 import {
   HANDOVER_MS_MAX,
   POLL_INTERVAL_MS_MAX,
@@ -27,7 +27,7 @@ export function findWrongRemovals(spec: ApplicationCase, events: readonly Observ
     if (!events.some((other) => other.type === 'membership' && other.memberId === memberId))
       return { at, text: `${name} was never seen to have the removed member ${memberId}.` };
     if (exception === 'takeoverTimeout') {
-      if (!spec.hasTakeoverTimeout)
+      if (!spec.hasTakeoverTimeout && !hasDefaultTimeout(spec))
         return {
           at,
           text: `Promise 1: ${name} was removed at a takeover timeout, which its group does not have.`,
