@@ -27,8 +27,11 @@ export class ExcuseBudget {
     if (seed >= 1 && seed <= this.#lastSeed) this.#bySeed.set(seed, excuses);
   }
 
-  /** @throws If an exception was used more often than its limit. */
-  check(): void {
+  /**
+   * @param howToTrace A sentence that says how to find the cause of an excuse.
+   * @throws If an exception was used more often than its limit.
+   */
+  check(howToTrace = 'Replay a seed with TEST_SEED.'): void {
     const overruns = (Object.keys(this.total) as ExceptionId[]).sort().flatMap((id) => {
       const uses = [...this.#bySeed].map(([seed, excuses]) => ({ seed, count: excuses[id] ?? 0 }));
       const sum = uses.reduce((total, { count }) => total + count, 0);
@@ -38,8 +41,7 @@ export class ExcuseBudget {
       return `${id} was excused ${sum} times, and its budget is ${limit}. Seeds: ${seeds.join(', ')}`;
     });
     if (overruns.length === 0) return;
-    const advice =
-      'Replay a seed with TEST_SEED. Raise a budget only if the new cases are intended.';
+    const advice = `${howToTrace} Raise a budget only if the new cases are intended.`;
     throw new Error([...overruns, advice].join('\n'));
   }
 }

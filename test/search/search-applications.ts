@@ -7,8 +7,10 @@ import {
   FIRST_OVERLAPPING_SEED,
   generateCase,
 } from '../../bench/availability/random/generate-case.ts';
+import { checkOverlappingBudgets } from '../../bench/availability/random/overlapping/budgets.ts';
 import { summarizeBatch } from '../../bench/availability/random/overlapping/summary.ts';
 import { errorMessage } from '../../machines/lib/error-message.ts';
+import type { Excuses } from '../support/exceptions.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { KAFKA_TOOLS, missingTool } from '../support/prerequisites.ts';
 import type { SearchLimits, Tally } from './tally.ts';
@@ -31,6 +33,7 @@ export async function searchApplications(
   const versions = isReplicated ? [batchOf(firstSeed).broker] : BROKER_VERSIONS;
   let runner: CaseRunner | undefined;
   let created: Promise<CaseRunner> | undefined;
+  const excusesBySeed = new Map<number, Readonly<Excuses>>();
   let isStopping = false;
   const stop = (reason: unknown): void => {
     if (isStopping) return;
@@ -61,7 +64,8 @@ export async function searchApplications(
         console.log(
           `Running the seeds ${seeds.join(', ')} on Kafka ${broker} (fault: ${kind}${lengths}).`,
         );
-        await runBatch(runner, seeds, search, tally);
+        for (const [seed, excuses] of await runBatch(runner, seeds, search, tally))
+          excusesBySeed.set(seed, excuses);
         if (Date.now() >= deadline) break;
       }
     } finally {
@@ -70,14 +74,31 @@ export async function searchApplications(
       created = undefined;
     }
   }
+  if (isReplicated) enforceBudgets(firstSeed, excusesBySeed, tally);
 }
 
+/** Fails a search of overlapping faults that has used an excuse too often. */
+export function enforceBudgets(
+  firstSeed: number,
+  excusesBySeed: ReadonlyMap<number, Readonly<Excuses>>,
+  tally: Tally,
+): void {
+  try {
+    checkOverlappingBudgets(excusesBySeed);
+  } catch (error) {
+    console.log(`The applications have exceeded a budget: ${errorMessage(error)}\n`);
+    const count = Math.max(...excusesBySeed.keys()) - firstSeed + 1;
+    tally.fail('applications', `--applications ${count} --seed ${firstSeed}`);
+  }
+}
+
+/** Returns the excuses of each seed, or none if the batch is void. */
 async function runBatch(
   runner: CaseRunner,
-  seeds: readonly number[],
+  seeds: readonly [number, ...number[]],
   { isReleased, isSecured }: RunnerOptions,
   tally: Tally,
-): Promise<void> {
+): Promise<ReadonlyMap<number, Readonly<Excuses>>> {
   const results = await runner.run(seeds.map(generateCase));
   const options = `${isReleased ? ' --release' : ''}${isSecured ? ' --secured' : ''}`;
   const [{ spec, voidReason } = {}] = results;
@@ -87,7 +108,8 @@ async function runBatch(
     const violations = results.flatMap((result) => result.violations);
     console.log([heading, ...violations, `replay: npm run search -- ${flags}`].join('\n  '));
     process.exitCode = 1;
-    return tally.count('void runs');
+    tally.count('void runs');
+    return new Map();
   }
   if (spec?.headgateFault.kind === 'overlapping') {
     summarizeBatch(results, tally);
@@ -100,6 +122,7 @@ async function runBatch(
     const heading = `Seed ${seeds[index]} of the applications failed. Its logs are in ${runner.logDir}.`;
     console.log([heading, ...violations].join('\n  '));
   }
+  return new Map(results.map(({ excused }, index) => [seeds[0] + index, excused]));
 }
 
 /** Returns what this machine lacks to run applications, if anything. */

@@ -47,7 +47,7 @@ The time is ${DEFAULT_MINUTES} minutes, unless a number of seeds or cases is giv
 The applications from seed ${FIRST_TAKEOVER_SEED} on have a takeover timeout. From seed ${FIRST_OPTIONAL_STANDBY_SEED} on, it requires no standby.
 From seed ${FIRST_OVERLAPPING_SEED} on, they have the fault overlapping, which runs only if it or such a seed is named.
 From seed ${FIRST_DEFAULT_TIMEOUT_SEED} on, all of them have the default takeover timeout. A random first seed is always lower.
-The exit code is 1 if a seed violates a promise, or if the machine was too slow to judge a batch.`;
+The exit code is 1 if a seed violates a promise, if an excuse exceeds its budget, or if the machine was too slow to judge a batch.`;
 
 const command = new Command('npm run search --')
   .option('--minutes <minutes>', 'start no new seed after this time', integerParser(1, 7 * 24 * 60))
