@@ -12,9 +12,12 @@ import {
 } from '../../bench/availability/random/generate-case.ts';
 import { PLAINTEXT_FAULTS } from '../../bench/availability/random/headgate-faults.ts';
 import { FIRST_DEFAULT_TIMEOUT_SEED } from '../../bench/availability/random/overlapping/generate-group.ts';
+import { Rig } from '../../bench/checkout/mishaps/rig.ts';
 import { runBench, UsageError } from '../../bench/lib/run-bench.ts';
 import { integerParser, listParser, oneOf } from '../../src/cli/flags.ts';
+import { findBuild } from './lives/servers.ts';
 import { missingPrerequisite, searchApplications } from './search-applications.ts';
+import { searchLives } from './search-lives.ts';
 import { MODELS, type ModelName, searchModels } from './search-models.ts';
 import { searchVerdicts } from './search-verdicts.ts';
 import { type SearchLimits, Tally } from './tally.ts';
@@ -37,6 +40,8 @@ type Flags = {
   readonly applications?: number;
   readonly faults?: readonly string[];
   readonly verdicts?: number;
+  readonly lives?: number;
+  readonly steps?: readonly number[];
   readonly release?: boolean;
   readonly secured?: boolean;
   readonly seed?: number;
@@ -68,7 +73,17 @@ const command = new Command('npm run search --')
     'check the diagnosis of this many applications instead',
     integerParser(1, SEED_MAX),
   )
-  .option('--release', 'run the applications against the last release')
+  .option(
+    '--lives <count>',
+    'run this many lives of applications beside the classic protocol instead',
+    integerParser(1, SEED_MAX),
+  )
+  .option(
+    '--steps <number,..>',
+    'play only these steps of each life',
+    listParser(integerParser(0, 12)),
+  )
+  .option('--release', 'run the applications or the lives against the last release')
   .option('--secured', 'run the applications on three brokers with TLS and SASL')
   .option('--seed <number>', 'the first seed', integerParser(1, SEED_MAX))
   .addHelpText('after', `\n${notes}`);
@@ -93,6 +108,18 @@ await runBench<Flags>(command, async (values) => {
     await searchVerdicts(firstSeed, values.verdicts, tally);
     return report();
   }
+  if (values.lives !== undefined) {
+    const { lives: count, minutes = Infinity, steps, release = false } = values;
+    const search = { build: await findBuild(release), flags: release ? ' --release' : '', steps };
+    console.log(`The first seed is ${firstSeed}.`);
+    return Rig.use(async ({ cleanUps }) => {
+      // An interrupted search reports what it has judged.
+      cleanUps.defer(report);
+      const limits = { firstSeed, count, durationMs: minutes * 60_000 };
+      await searchLives(limits, { ...search, cleanUps }, tally);
+    });
+  }
+  if (values.steps !== undefined) throw new UsageError('--steps needs --lives.');
   const namesModels = values.models !== undefined || values.seeds !== undefined;
   const hasModels = namesModels || values.applications === undefined;
   const hasApplications = !namesModels || values.applications !== undefined;

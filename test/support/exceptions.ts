@@ -142,6 +142,34 @@ export const EXCEPTIONS = {
   addedPartitions: knownGap(12, 'no internal topic stops the application'),
   sharedApplicationId: knownGap(12, 'two programs have the same application id'),
 
+  // What Headgate refuses or restores on purpose, and what it does not protect
+  refusedLoss: {
+    section: 'application-changes.md#a-lost-topic',
+    quote: 'keep the state directories',
+  },
+  refusedReplacement: {
+    section: 'application-changes.md#a-refused-version',
+    quote: 'it cannot tell a deliberate replacement from a store that was renamed by accident',
+  },
+  resumedChangelog: {
+    section: 'application-changes.md#a-refused-version',
+    quote: 'it continues the old changelogs, which lack the records in between',
+  },
+  unreadMarkers: {
+    section: 'security.md#repartition-topics-without-read',
+    quote: 'can count as unread',
+  },
+  refusedDrain: { section: 'stores.md#movable-stores', quote: 'each store that prevents drains' },
+  discardedCopy: { section: 'stores.md#stale-copies', quote: 'discards a copy that may be stale' },
+  missedTombstone: {
+    section: 'reference/java-library.md#stale-copies',
+    quote: 'after a full stop beyond `delete.retention.ms`',
+  },
+  offsetsWithoutState: {
+    section: 'troubleshooting.md#offsets-expire-during-a-long-stop',
+    quote: 'for as long as a streams group has a changelog',
+  },
+
   // The goals of placement that go beyond the promises
   memberDown: placementGap('a member is down'),
   standbyWait: placementGap('a group with a takeover timeout waits for a process to return'),

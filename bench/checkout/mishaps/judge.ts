@@ -27,6 +27,8 @@ export type Expectation = {
   readonly output: Values;
   /** Matches an exception that names the cause. Without it, any failure of a thread is an error. */
   readonly cause?: RegExp | undefined;
+  /** Replaces `GRACE_MS` for right results, if a later verdict would notice a later failure. */
+  readonly graceMs?: number;
 };
 type Clock = { now(): number; sleep(ms: number): Promise<unknown> };
 
@@ -55,7 +57,8 @@ export async function judge(
     if (hasWrongValue || isRight || isComplete || failure !== undefined)
       settledAtMs ??= clock.now();
     else settledAtMs = undefined;
-    const isSettled = settledAtMs !== undefined && clock.now() - settledAtMs >= GRACE_MS;
+    const graceMs = (isRight && failure === undefined && expected.graceMs) || GRACE_MS;
+    const isSettled = settledAtMs !== undefined && clock.now() - settledAtMs >= graceMs;
     if (!isSettled && (settledAtMs !== undefined || clock.now() < stallAtMs)) continue;
 
     if (failure !== undefined && message === undefined)

@@ -11,7 +11,7 @@ import { KAFKA_VERSION } from '../../../test/support/kafka/java-program.ts';
 import { type RealBroker, startKafka } from '../../../test/support/oracle.ts';
 
 /** A broker does within seconds what takes minutes or days by default. */
-const BROKER_SETTINGS = {
+export const BROKER_SETTINGS = {
   ...FAST_CLEANER,
   ...FAST_RETENTION,
   'log.cleaner.min.cleanable.ratio': 0.01,

@@ -11,7 +11,7 @@ import {
   withoutLibrary,
 } from '../../support/direct/direct-application.ts';
 import { LONG_TRANSACTIONS } from '../../support/ha/failover-rig.ts';
-import { HeadgateProcess, mainFile } from '../../support/headgate-process.ts';
+import { HeadgateProcess } from '../../support/headgate-process.ts';
 import type { LoadClient } from '../../support/kafka/load-client.ts';
 import { waitFor } from '../../support/wait-for.ts';
 import type { Site } from './site.ts';
@@ -117,13 +117,13 @@ export class RoundApplication extends DirectApplication {
   }
 
   /** Starts an instance in a JVM of its own, because a thread that is blocked cannot be closed. */
-  async startKillable(name: string): Promise<void> {
-    const client = startDirectClient(this.cluster.brokers);
+  async startKillable(name: string, overrides: Options = {}): Promise<void> {
+    const client = startDirectClient(this.cluster.brokers, this.cluster.jvm);
     this.#instances.set(name, client);
     this.#ownJvms.push(client);
     const cluster = { ...this.cluster, client };
     const app = new DirectApplication(this.id, cluster, this.site.coordinator, this.#options);
-    await app.start(name, this.#optionsOf(name));
+    await app.start(name, this.#optionsOf(name, overrides));
   }
 
   /** Closes an instance, or kills its own JVM. */
@@ -232,11 +232,13 @@ export class RoundApplication extends DirectApplication {
 
   /** Runs `headgate` with these arguments against the site, and returns its status and output. */
   async command(...args: readonly string[]): Promise<{ code: unknown; output: string }> {
-    const environment = { HEADGATE_ADMIN: this.site.coordinator.admin };
+    const { admin, main } = this.site.coordinator;
     const { clientConfig } = this.cluster;
     const logsIn = clientConfig !== undefined && CLIENT_COMMANDS.has(args[1] ?? '');
     const credentials = logsIn ? ['--command-config', clientConfig] : [];
-    const child = new HeadgateProcess([...args, ...credentials], [], mainFile, environment);
+    const child = new HeadgateProcess([...args, ...credentials], [], main, {
+      HEADGATE_ADMIN: admin,
+    });
     const code = await child.exited;
     return { code, output: [...child.out, ...child.err].join('\n') };
   }

@@ -76,7 +76,7 @@ final class StoreCatalogue {
     }
 
     /** Adds a layer that passes every call on, as one for tracing does. */
-    private static KeyValueBytesStoreSupplier traced(KeyValueBytesStoreSupplier supplier) {
+    static KeyValueBytesStoreSupplier traced(KeyValueBytesStoreSupplier supplier) {
         return new KeyValueBytesStoreSupplier() {
             @Override public String name() { return supplier.name(); }
             @Override public String metricsScope() { return supplier.metricsScope(); }

@@ -34,8 +34,15 @@ export type Cluster = {
   readonly client: LoadClient;
   /** The properties file of the applications, for TLS and SASL. */
   readonly clientConfig?: string;
+  /** The options of the JVM of an instance that has its own. */
+  readonly jvm?: Parameters<typeof startDirectClient>[1];
 };
-export type Coordinator = { readonly bootstrap: string; readonly admin: string };
+export type Coordinator = {
+  readonly bootstrap: string;
+  readonly admin: string;
+  /** The entry point of its commands, by default that of this checkout. */
+  readonly main?: string;
+};
 /** The options of `test/oracle/src/StreamsApp.java`, and those of the topics and the input. */
 export type Options = {
   readonly config?: object;

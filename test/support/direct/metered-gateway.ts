@@ -14,15 +14,15 @@ export class MeteredGateway {
   readonly upstream = new TrafficMeter();
   readonly bootstrap: string;
   readonly admin: string;
+  readonly main: string;
   /** The address of {@link upstream}, which applications can use too. */
   proxiedBroker = '';
   readonly #args: readonly string[];
   readonly #argsWith: (flags: readonly string[]) => readonly string[];
-  readonly #main: string;
   #process: HeadgateProcess | undefined;
 
   private constructor(folder: string, port: number, flags: readonly string[], main: string) {
-    this.#main = main;
+    this.main = main;
     const [meterPort, adminPort] = [port + PORT_COUNT, port + 2 * PORT_COUNT];
     this.bootstrap = `127.0.0.1:${meterPort}`;
     this.admin = `127.0.0.1:${adminPort}`;
@@ -71,14 +71,14 @@ export class MeteredGateway {
     return this.#process?.err ?? [];
   }
 
-  async start(flags: readonly string[] = [], main = this.#main): Promise<void> {
+  async start(flags: readonly string[] = [], main = this.main): Promise<void> {
     this.#process = new HeadgateProcess([...this.#args, ...flags], [], main);
     await this.#process.ready();
   }
 
   /** Starts on the same ports, with a new store and only these flags. {@link start} undoes that. */
   async startEmpty(flags: readonly string[]): Promise<void> {
-    this.#process = new HeadgateProcess(this.#argsWith(flags), [], this.#main);
+    this.#process = new HeadgateProcess(this.#argsWith(flags), [], this.main);
     await this.#process.ready();
   }
 

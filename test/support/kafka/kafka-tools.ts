@@ -8,6 +8,7 @@ const COMMAND_TIMEOUT_MS = 90_000;
 /** Main classes of Kafka's tools. */
 export const toolClasses = {
   'kafka-streams-groups': 'org.apache.kafka.tools.streams.StreamsGroupCommand',
+  'kafka-streams-application-reset': 'org.apache.kafka.tools.StreamsResetter',
   'kafka-groups': 'org.apache.kafka.tools.GroupsCommand',
   'kafka-consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
   'kafka-topics': 'org.apache.kafka.tools.TopicCommand',

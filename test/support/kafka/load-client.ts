@@ -9,7 +9,11 @@ type Line = {
   readonly applicationId?: string;
   /** The exception that has ended a thread, and its causes. */
   readonly error?: string;
+  readonly clientId?: string;
+  /** The state that an instance has entered. */
+  readonly state?: string;
   readonly task?: string;
+  readonly store?: string;
   /** A changelog partition, and the number of records restored from it. */
   readonly partition?: string;
   readonly records?: number;
