@@ -136,10 +136,12 @@ export function withApplicationDefaults(
   };
 }
 
-/**
- * Whether no setting says how long a silent process keeps its tasks. A disconnect timeout says so if it is
- * disabled or longer than the default takeover timeout, because a process that has crashed is silent too.
- */
+/** Whether a disconnect timeout gives a crashed process more time than the default takeover timeout would. */
+export function outlastsDefaultTakeover(disconnectTimeoutMs: number): boolean {
+  return disconnectTimeoutMs < 0 || disconnectTimeoutMs > DEFAULT_TAKEOVER_TIMEOUT_MS;
+}
+
+/** Whether no setting says how long a silent process keeps its tasks. */
 function allowsDefaultTakeovers(
   broker: BrokerGroupSettings,
   overrides: ReadonlyMap<string, string>,
@@ -149,8 +151,7 @@ function allowsDefaultTakeovers(
     broker.allowsTakeovers &&
     !(broker.takeoverTimeoutExplicit || overrides.has(TAKEOVER_TIMEOUT)) &&
     !(broker.sessionTimeoutExplicit || overrides.has(SESSION_TIMEOUT)) &&
-    disconnectTimeoutMs >= 0 &&
-    disconnectTimeoutMs <= DEFAULT_TAKEOVER_TIMEOUT_MS
+    !outlastsDefaultTakeover(disconnectTimeoutMs)
   );
 }
 

@@ -137,6 +137,8 @@ export type Suspect = DueRemoval & {
   readonly checkAtMs: number;
   /** Why the process is still in the group after the deadline, as a clause that follows "because". */
   readonly obstacle: string | undefined;
+  /** Whether the last check after the deadline found that other processes cannot continue its tasks. */
+  readonly isUnprotected?: boolean;
 };
 
 /**

@@ -68,8 +68,8 @@ export function reportsExactlyOnce({ reportCounts }: Reports): boolean {
 }
 
 /** Whether every member reports exactly-once. A member without the library reports nothing. */
-export function isExactlyOnceThroughout(group: Reports & Pick<Group, 'members'>): boolean {
-  return group.reportCounts.get(EXACTLY_ONCE) === group.members.size;
+export function isExactlyOnceThroughout({ reportCounts }: Reports, memberCount: number): boolean {
+  return reportCounts.get(EXACTLY_ONCE) === memberCount;
 }
 
 /** Returns the stores that any member reports, including those that are listed as movable. */

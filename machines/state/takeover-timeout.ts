@@ -13,7 +13,8 @@ export function groupTimeoutOf(group: Group, settings: GroupSettings): number {
   const { takeoverTimeoutMs, defaultTakeoverTimeoutMs, numStandbyReplicas } = settings;
   if (defaultTakeoverTimeoutMs === undefined) return takeoverTimeoutMs;
   // A custom store removes the standbys after the settings have been resolved.
-  return numStandbyReplicas > 0 && isExactlyOnceThroughout(group) ? defaultTakeoverTimeoutMs : 0;
+  const applies = numStandbyReplicas > 0 && isExactlyOnceThroughout(group, group.members.size);
+  return applies ? defaultTakeoverTimeoutMs : 0;
 }
 
 /**

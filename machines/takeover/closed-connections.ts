@@ -132,10 +132,8 @@ export function decideSuspectCheck(
     reachability,
   );
   // The risk of late writes comes last, because its text says that a setting would remove the process.
-  const obstacle =
-    toReason(text) ??
-    findTaskObstacle({ members, protection }, builder) ??
-    toReason(findLateWriteRisk(members, builder));
+  const taskObstacle = findTaskObstacle({ members, protection }, builder);
+  const obstacle = toReason(text) ?? taskObstacle ?? toReason(findLateWriteRisk(members, builder));
   if (obstacle === undefined) {
     watch(builder, { ...loss, suspect: undefined });
     const cause = `its process closed its connections and did not reconnect within ${disconnectTimeoutOf(settings)} ms`;
@@ -147,7 +145,8 @@ export function decideSuspectCheck(
         obstacle.task === undefined ? NOTE : { kind: 'note', tasks: [obstacle.task] },
       );
     }
-    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, obstacle: obstacle.text } });
+    const findings = { obstacle: obstacle.text, isUnprotected: taskObstacle !== undefined };
+    watch(builder, { ...loss, suspect: { ...suspect, deadlineMs, ...findings } });
   }
   return builder.build(NO_RESPONSE);
 }

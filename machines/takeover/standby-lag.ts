@@ -8,7 +8,6 @@ import type { ConfiguredTopology } from '../model/topology.ts';
 import type { DecisionBuilder } from '../state/decision-builder.ts';
 import { markedProcesses } from '../state/draining.ts';
 import { membersOfProcess } from '../state/process-members.ts';
-import { groupTimeoutOf } from '../state/takeover-timeout.ts';
 import { subtopologiesWithOtherChangelogs } from '../topology/stale-members.ts';
 import { positionOf } from '../warmup/emptied-changelogs.ts';
 import { sumRestoringLags } from '../warmup/reports.ts';
@@ -79,7 +78,8 @@ export function measureTasks(
     ...moving,
     ...drainingPartitions(builder, configured),
   ];
-  const isBatched = groupTimeoutOf(builder.group, builder.context.settings) > 0;
+  // A disturbance makes many groups take samples at once. A crash under the default timeout is measured alone.
+  const isBatched = builder.context.settings.takeoverTimeoutMs > 0 || sampled.length > 0;
   builder.addEffect({ type: 'measureChangelogs', query: { ...query, partitions, isBatched } });
 }
 

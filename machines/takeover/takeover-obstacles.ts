@@ -29,7 +29,7 @@ import { hasMissedHeartbeat, INTERVALS } from '../model/timing.ts';
 import type { MemberTransientState, TaskProtection } from '../model/transient-state.ts';
 import { membersOfProcess } from '../state/process-members.ts';
 import { unmovableStores } from '../state/reported-stores.ts';
-import { isStandbyOptional } from '../state/takeover-timeout.ts';
+import { hasStandbyTakeovers, isStandbyOptional } from '../state/takeover-timeout.ts';
 import { isSampledAfterRecovery, writesOf } from './changelog-samples.ts';
 import type { ProcessSilence, SilenceView } from './process-silence.ts';
 import { activeTasksOf, findHeirs, statefulTasksOf } from './remove-process.ts';
@@ -84,16 +84,16 @@ const APPLICABILITY_RULES = {
     !isOverdue &&
     hasMissedHeartbeat(spreadMs, context.settings) &&
     'another thread of its process has been heard',
+  // A static member keeps its tasks while it restarts, unless the group has set a timeout and has standbys.
+  temporarilyLeft: ({ members }, { group, context }) =>
+    !hasStandbyTakeovers(group, context.settings) &&
+    members.some(hasTemporarilyLeft) &&
+    'it has left temporarily',
   // `group.instance.id` asks for a whole session, which only a timeout that has been set overrides.
   staticMember: ({ members }, { context }) =>
     context.settings.takeoverTimeoutMs === 0 &&
     members.some(({ instanceId }) => instanceId !== null) &&
     HAS_STATIC_MEMBER,
-  // Without standbys, a static member keeps its tasks while it restarts.
-  temporarilyLeft: ({ members }, { context }) =>
-    context.settings.numStandbyReplicas === 0 &&
-    members.some(hasTemporarilyLeft) &&
-    'it has left temporarily',
 } satisfies Record<string, Rule<ProcessSilence>>;
 
 /** The rules for a process that has been heard since the last disturbance. */

@@ -1,10 +1,12 @@
 import { isFalse, parseList } from '../../../machines/config/group-config.ts';
+import { outlastsDefaultTakeover } from '../../../machines/config/resolve-group-settings.ts';
 import {
   DISCONNECT_TIMEOUT,
   MOVABLE_STORES,
   NUM_STANDBY_REPLICAS,
   NUM_WARMUP_REPLICAS,
   RACK_AWARE_TAGS,
+  SESSION_TIMEOUT,
   SILENCED_CAUSES,
   STANDBY_REQUIRED,
   TAKEOVER_TIMEOUT,
@@ -13,8 +15,13 @@ import { PersistentMap } from '../../../machines/lib/persistent-map.ts';
 import { STANDBYS_PROPERTY, TAGS_PROPERTY } from '../../../machines/model/application-defaults.ts';
 import { defaultAssignorFor } from '../../../machines/model/assignors.ts';
 import type { Group } from '../../../machines/model/group.ts';
+import { DEFAULT_TAKEOVER_TIMEOUT_MS } from '../../../machines/model/timing.ts';
 import { agreedProperties } from '../../../machines/state/reported-properties.ts';
-import { unmovableStores, updateReportCounts } from '../../../machines/state/reported-stores.ts';
+import {
+  isExactlyOnceThroughout,
+  unmovableStores,
+  updateReportCounts,
+} from '../../../machines/state/reported-stores.ts';
 import type { AdminClient, DescribedGroup, GroupConfig } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
 import { NO_STREAMS_GROUPS } from '../../client/connection.ts';
@@ -43,6 +50,7 @@ const SOURCES: ReadonlyMap<number, string> = new Map([
 
 const TOPOLOGY_DEFAULT = 'default for this topology';
 const UNDECIDED_DEFAULT = `default (${defaultAssignorFor(true)} for a stateful topology)`;
+const DEFAULT_TAKEOVERS = `default (${DEFAULT_TAKEOVER_TIMEOUT_MS} applies, because all members use exactly-once)`;
 
 export type GroupConfigFlags = {
   /** Unparsed `key=value` arguments. */
@@ -83,7 +91,7 @@ export async function configureGroup(
   }
   for (const warning of takeoverWarnings(configs, changes)) io.err(`${warning}\n`);
   if (group.storeWarning !== undefined) io.err(`${escapeLine(group.storeWarning)}\n`);
-  const entries = withUnmovableStores(withAssignorInUse(configs, group), group);
+  const entries = withReports(withAssignorInUse(configs, group), group);
   if (json) io.out(formatJson(entries));
   else {
     const lines = entries.map(({ name, value, source }) => [name, value || '-', source]);
@@ -128,7 +136,7 @@ function takeoverWarnings(configs: readonly ConfigEntry[], changes: ConfigChange
       `${TAKEOVER_TIMEOUT} must exceed an instance's longest pause by 2 s. Otherwise a live instance is removed too, and can then overwrite newer output under at-least-once. A store without a changelog is lost whenever its task moves.`,
     isStandbyOptional &&
       !hasTimeout &&
-      `${STANDBY_REQUIRED}=false has no effect yet, because the group has no takeover timeout. Set ${TAKEOVER_TIMEOUT} to 4000 or more.`,
+      `${STANDBY_REQUIRED}=false has no effect yet, because no takeover timeout is set. Set ${TAKEOVER_TIMEOUT} to 4000 or more.`,
   ].filter((warning) => warning !== false);
 }
 
@@ -218,8 +226,8 @@ function withAssignorInUse(
   });
 }
 
-/** Annotates the settings that a store which is not listed as movable overrides. */
-function withUnmovableStores(
+/** Annotates the settings that the members' reports override, as of a store that is not listed as movable. */
+function withReports(
   configs: readonly ConfigEntry[],
   { members, unloggedStores }: InspectedGroup,
 ): readonly ConfigEntry[] {
@@ -227,8 +235,15 @@ function withUnmovableStores(
   const reports = countReports(members);
   const { unlogged, custom } = unmovableStores({ ...reports, unloggedStores }, { movableStores });
   const { numStandbyReplicas = 0, rackAwareAssignmentTags = '' } = agreedProperties(reports);
+  const hasDefaultTakeovers =
+    unlogged.length + custom.length === 0 &&
+    isExactlyOnceThroughout(reports, members.length) &&
+    allowDefaultTakeovers(configs);
   return configs.map((config) => {
     const { name, value, source } = config;
+    // The value stays 0, because setting the default's value would also shorten the heartbeat interval.
+    if (name === TAKEOVER_TIMEOUT && source === 'default' && hasDefaultTakeovers)
+      return { ...config, source: DEFAULT_TAKEOVERS };
     const isReplicaCount = name === NUM_WARMUP_REPLICAS || name === NUM_STANDBY_REPLICAS;
     if (isReplicaCount && source !== 'default' && value !== '0' && custom.length > 0)
       return { ...config, source: `${source} (not used; a custom store is not listed as movable)` };
@@ -246,6 +261,15 @@ function withUnmovableStores(
       ? { ...config, source: `${source} (not used; a store has no changelog)` }
       : config;
   });
+}
+
+function allowDefaultTakeovers(configs: readonly ConfigEntry[]): boolean {
+  const configOf = (key: string) => configs.find(({ name }) => name === key);
+  return (
+    Number(configOf(NUM_STANDBY_REPLICAS)?.value) > 0 &&
+    configOf(SESSION_TIMEOUT)?.source === 'default' &&
+    !outlastsDefaultTakeover(Number(configOf(DISCONNECT_TIMEOUT)?.value))
+  );
 }
 
 function removesEarly({ name, value }: ConfigEntry): boolean {

@@ -94,7 +94,7 @@ describe('the default takeover timeout', () => {
     Object.assign(group.threadOf('a1').fields, { memberEpoch: -2, clientTags: null });
     await freeze(group, 'a1');
     await group.run(39_000);
-    expect(group.removals()).to.deep.equal([]);
+    expect([group.removals(), group.refusals()]).to.deep.equal([[], []]);
     expect(group.activeTasks('b1', 'c1')).to.have.length(TASKS - tasks.length);
   });
 
@@ -112,6 +112,26 @@ describe('the default takeover timeout', () => {
     const [task] = group.activeTasks('a1');
     await expectWholeSession(group, `task ${task} has no caught-up standby`);
   });
+
+  for (const apiVersion of [0, 1]) {
+    it(`diagnoses the lagging standby of a crashed client with heartbeat version ${apiVersion}`, async () => {
+      const group = await start();
+      group.apiVersion = apiVersion;
+      group.lagOf = () => 1_000_000;
+      await group.run(6_000);
+      const [task] = group.activeTasks('a1');
+      await group.heartbeat('a1');
+      await group.close('a1');
+      for (const ms of [11_000, 7_000, 7_000]) {
+        await group.run(ms);
+        expect(findingOf(group, 'disconnectedProcess')?.text).to.match(
+          new RegExp(
+            `stays until its session ends .*, because task ${task} has no caught-up standby`,
+          ),
+        );
+      }
+    });
+  }
 
   it('counts from the extension of a session', async () => {
     const group = await start();
@@ -151,6 +171,7 @@ describe('the default takeover timeout', () => {
     resume();
     await group.run(60_000);
     expect(findingOf(group, 'falseRemoval')?.text).to.contain('is 40 s instead of 20 s');
+    expect(findingOf(group, 'falseRemoval')?.advice).to.contain('streams.takeover.timeout.ms=0');
     await freeze(group, 'a1');
     await group.run(39_900);
     expect(group.removals()).to.deep.equal([['a1 silent']]);

@@ -243,6 +243,26 @@ describe('headgate groups against a coordinator', () => {
     await member.leave();
   });
 
+  it('config shows when the default takeover timeout applies', async () => {
+    const opened = connection ?? expect.fail('The connection is not open');
+    const clientTags = storeReport({}, 'exactly_once_v2');
+    const link = {
+      request: (api, fields) => opened.request(api, { ...fields, clientTags }),
+    } as ClientConnection;
+    const member = new ScriptedMember(link, { groupId: 'with-default', topics: ['in'] });
+    await member.join();
+    const sourceWith = async (setting: string) => {
+      await io.run('groups', 'config', 'with-default', `--set=streams.${setting}`, ...bootstrap());
+      return /streams.takeover.timeout.ms +0 +(.*)/.exec(io.output)?.[1];
+    };
+    expect(await sourceWith('num.standby.replicas=0')).to.equal('default');
+    expect(await sourceWith('num.standby.replicas=1')).to.equal(
+      'default (20000 applies, because all members use exactly-once)',
+    );
+    expect(await sourceWith('session.timeout.ms=45000')).to.equal('default');
+    await member.leave();
+  });
+
   it('config notes that a group does not exist', async () => {
     await io.run('groups', 'config', 'orders', ...bootstrap());
     expect(io.errors).to.equal('');
@@ -275,10 +295,10 @@ describe('headgate groups against a coordinator', () => {
       .to.contain('the false removal of a live instance costs that restoration')
       .and.contain('can then overwrite newer output')
       .and.contain('A store without a changelog is lost whenever its task moves');
-    expect(io.errors).to.not.contain('has no takeover timeout');
+    expect(io.errors).to.not.contain('no takeover timeout is set');
     expect(io.output).to.match(/streams.heartbeat.interval.ms +1000 /);
     await config('--unset=streams.takeover.timeout.ms');
-    expect(io.errors).to.contain('has no effect yet, because the group has no takeover timeout');
+    expect(io.errors).to.contain('has no effect yet, because no takeover timeout is set');
   });
 
   it('config gives only the two general warnings for the recommended takeover configs', async () => {

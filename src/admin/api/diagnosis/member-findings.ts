@@ -167,7 +167,9 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const { processId, memberId } = members[0];
   const name = names.processes.nameOf(processId);
   const { heirProcessIds } = suspect;
-  const takeover = takeoverOutlook(processId, context);
+  // The default timeout moves no task that the disconnect timeout has found unprotected.
+  const isUnprotected = context.settings.takeoverTimeoutMs === 0 && suspect.isUnprotected === true;
+  const takeover = isUnprotected ? undefined : takeoverOutlook(processId, context);
   const needsStandbys = members.some(
     ({ assigned, pendingRevocation }) =>
       assigned.active.length + pendingRevocation.active.length > 0,
@@ -181,7 +183,7 @@ function disconnection(members: readonly Member[], context: Context): Draft | un
   const refusal = isTakenOver ? undefined : expected && (takeover?.obstacle ?? expected);
   const obstacle = refusal ?? (lacksStandbys ? 'no standby can take over' : undefined);
   const deadlineMs = Math.min(
-    risk === undefined ? suspect.deadlineMs : Infinity,
+    risk === undefined && suspect.obstacle === undefined ? suspect.deadlineMs : Infinity,
     isTakenOver ? nowMs + takeover.remainingMs : Infinity,
   );
   const wouldStandbyHelp =

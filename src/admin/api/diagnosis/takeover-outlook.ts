@@ -71,7 +71,9 @@ export function falseRemoval(context: Context): Draft | undefined {
     severity: 'warning',
     text: `${who(members, context)} returned after a removal for silence; ${members.length === 1 ? 'its' : 'their longest'} takeover timeout is ${duration(takeoverTimeoutOf(view, members))} instead of ${duration(groupTimeoutOf(group, settings))}, until ${duration(DOUBLING_EXPIRY_MS)} pass without an overdue heartbeat`,
     advice:
-      "Raise streams.takeover.timeout.ms to the instance's longest pause plus 2 s, which also ends this warning. Look for long garbage collections, and for a retry.backoff.ms above 1000.",
+      settings.takeoverTimeoutMs > 0
+        ? "Raise streams.takeover.timeout.ms to the instance's longest pause plus 2 s, which also ends this warning. Look for long garbage collections, and for a retry.backoff.ms above 1000."
+        : 'Look for long garbage collections, and for a fault on the way to Headgate. To let a silent instance keep its whole session, set streams.takeover.timeout.ms=0, which also ends this warning.',
     members,
   };
 }
