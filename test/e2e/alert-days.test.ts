@@ -3,6 +3,7 @@ import { noLeader } from '../../src/lag/ports.ts';
 import { alertsOfDay, scrapeDay } from '../lag/days/alerts-of-day.ts';
 import { Application, batches, type Load } from '../lag/days/application.ts';
 import { MonitoredCluster } from '../lag/days/monitored-cluster.ts';
+import { extendedSuite } from '../support/extended.ts';
 
 type Row = Load & {
   readonly title: string;
@@ -191,7 +192,7 @@ async function playDay(rows: readonly Row[], hours: number) {
   return { cluster, apps, alertsOf };
 }
 
-describe('the shipped alert rules', function () {
+extendedSuite('the shipped alert rules', function () {
   this.timeout(180_000);
   let ordinary: Awaited<ReturnType<typeof playDay>>;
   let faulty: typeof ordinary;

@@ -2,11 +2,12 @@ import { tmpdir } from 'node:os';
 import { expect } from 'chai';
 import { type CaseResult, CaseRunner } from '../../bench/availability/random/case-runner.ts';
 import { judge } from '../../bench/availability/random/judge.ts';
+import { extendedSuite } from '../support/extended.ts';
 import { haproxySkipReason } from '../support/ha/haproxy.ts';
 import { requireKafka, skipOrFail } from '../support/prerequisites.ts';
 import { KAFKA_CASES, LOST_TASK_CASES } from './application-cases.ts';
 
-describe('real applications whose operators emit later or only once', () => {
+extendedSuite('real applications whose operators emit later or only once', () => {
   let runner: CaseRunner | undefined;
   let results: readonly CaseResult[] = [];
 
