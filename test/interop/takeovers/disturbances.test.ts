@@ -5,7 +5,6 @@ import { extendedSuite } from '../../support/extended.ts';
 import { INSTANCE_HOSTS } from '../../support/ha/instance-set.ts';
 import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import { requireKafka, requireTools } from '../../support/prerequisites.ts';
-import { waitFor } from '../../support/wait-for.ts';
 import { EOS } from '../direct/scenarios.ts';
 import { Site } from './site.ts';
 import {
@@ -17,7 +16,6 @@ import {
   withoutRemoval,
 } from './watched-group.ts';
 
-const BROKER_IDS = [1, 2, 3];
 /** A request quota throttles for at most one window, which here exceeds the takeover timeout. */
 const BROKER_SETTINGS = { 'quota.window.size.seconds': 6 };
 const AT_LEAST_ONCE = { config: { 'commit.interval.ms': 1_000 } };
@@ -144,17 +142,6 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
     site.instances.startBalancer();
   }
 
-  async function replicated(): Promise<void> {
-    const broker = await site.kafka.connect('admin');
-    const poll = async () => {
-      const { topics } = await broker.call('Metadata', 9, { topics: null });
-      const partitions = topics.flatMap((topic) => topic.partitions);
-      return partitions.every(({ isrNodes }) => isrNodes.length === BROKER_IDS.length);
-    };
-    const wait = { timeoutMs: 120_000, pause: () => sleep(500) };
-    await waitFor('all replicas to be in sync', poll, wait).finally(() => broker.destroy());
-  }
-
   it("lose no member while one process's commit stays unanswered for 9 s", async () => {
     const [silent] = await survive(async () => {
       site.upstream.holdAt('OffsetCommit', `${groups[0]?.id}-a-`);
@@ -235,10 +222,7 @@ extendedSuite('groups with a takeover timeout, on three brokers and three instan
 
   it('lose no member in a rolling restart of the brokers', async () => {
     await survive(async () => {
-      for (const brokerId of BROKER_IDS) {
-        await site.kafka.restart(brokerId);
-        await replicated();
-      }
+      await site.restartBrokersInTurn();
       await site.instances.settled();
     });
   });

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { shardOf } from '../../../machines/model/ids.ts';
 import {
   type Cluster,
@@ -17,6 +18,7 @@ import {
 } from '../../support/kafka/secure-cluster.ts';
 import { freePorts } from '../../support/oracle.ts';
 import { ADMIN_TOKEN } from '../../support/security/admin-token.ts';
+import { waitFor } from '../../support/wait-for.ts';
 
 const HOST = '127.0.0.1';
 const SHARDS = 6;
@@ -61,6 +63,10 @@ export class Site implements Coordinator {
 
   get admin(): string {
     return this.instances.adminAddress(this.instances.hosts[0] ?? HOST);
+  }
+
+  get brokerIds(): readonly number[] {
+    return this.kafka.addresses.map((_, index) => index + 1);
   }
 
   async start({ brokerCount, hosts, brokerSettings }: SiteOptions): Promise<void> {
@@ -112,6 +118,25 @@ export class Site implements Coordinator {
 
   clientConfig(user: string): string {
     return join(this.kafka.directory, 'clients', `${user}-sasl_plaintext.properties`);
+  }
+
+  async restartBrokersInTurn(): Promise<void> {
+    for (const brokerId of this.brokerIds) {
+      await this.kafka.restart(brokerId);
+      await this.replicated();
+    }
+  }
+
+  /** Waits until every partition is in sync on all brokers. */
+  async replicated(): Promise<void> {
+    const broker = await this.kafka.connect('admin');
+    const poll = async () => {
+      const { topics } = await broker.call('Metadata', 9, { topics: null });
+      const partitions = topics.flatMap((topic) => topic.partitions);
+      return partitions.every(({ isrNodes }) => isrNodes.length === this.brokerIds.length);
+    };
+    const wait = { timeoutMs: 120_000, pause: () => sleep(500) };
+    await waitFor('all replicas to be in sync', poll, wait).finally(() => broker.destroy());
   }
 
   async stop(): Promise<void> {

@@ -30,8 +30,10 @@ export const TAKEOVER_FLAGS = Object.entries(TAKEOVER_CONFIGS).flatMap(([name, v
 ]);
 /** A removal can wait for a measurement of the changelogs, and for the standbys' next reports. */
 const REMOVAL_DELAY_MAX_MS = 3_000;
-/** The last heartbeat can precede a freeze by one interval. */
+/** The heartbeat interval of a group that has set a takeover timeout. */
 const HEARTBEAT_INTERVAL_MS = 1_000;
+/** The last heartbeat can precede a freeze by one interval and this delay. */
+const HEARTBEAT_DELAY_MAX_MS = 1_000;
 /** The default of `streams.acceptable.recovery.lag`. */
 const ACCEPTABLE_LAG = 10_000;
 const WAIT = { timeoutMs: 120_000, pause: () => sleep(500) };
@@ -48,19 +50,23 @@ export type GroupKind = {
   readonly isStatic: boolean;
   /** Set if the group has `NO_STANDBY_CONFIGS`. */
   readonly lacksStandbys?: true;
+  /** The stream threads of each process, by default one. */
+  readonly threads?: number;
   /** The processes beside `a`. */
   readonly survivors: readonly string[];
   readonly options: Options;
 };
 type Line = { readonly atMs: number; readonly text: string };
 
-/** An application, by default a counting one, with one task for each process. Process `a` runs in a JVM that can fail. */
+/** An application, by default a counting one, with one task for each thread. Process `a` runs in a JVM that can fail. */
 export class WatchedGroup {
   readonly id: string;
   readonly kind: GroupKind;
   /** Runs the input and the survivors. */
   readonly app: DirectApplication;
   readonly names: readonly string[];
+  /** The number of tasks, and of members. */
+  readonly #taskCount: number;
   readonly #site: Site;
   readonly #options: Options;
   readonly #stateDir: string;
@@ -71,12 +77,14 @@ export class WatchedGroup {
     this.id = groupIdOf(kind.mode, kind.name);
     this.kind = kind;
     this.names = ['a', ...kind.survivors];
+    const { threads = 1 } = kind;
+    this.#taskCount = threads * this.names.length;
     this.#site = site;
     const config = {
       ...kind.options.config,
       ...(kind.mode === 'gateway' && withoutLibrary(site.bootstrap)),
     };
-    this.#options = { ...kind.options, tasks: this.names.length, config };
+    this.#options = { ...kind.options, threads, tasks: this.#taskCount, config };
     this.#stateDir = mkdtempSync(join(site.driver.folder, 'victim-'));
     this.app = new DirectApplication(this.id, site.driver, site, this.#options);
   }
@@ -102,13 +110,13 @@ export class WatchedGroup {
   }
 
   feed(): Promise<void> {
-    return this.app.feed(2 * this.names.length);
+    return this.app.feed(2 * this.#taskCount);
   }
 
   /** Gives each task more keys than the acceptable lag. */
   async growState(): Promise<void> {
     const { input, cluster } = this.app;
-    const count = 1.2 * ACCEPTABLE_LAG * this.names.length;
+    const count = 1.2 * ACCEPTABLE_LAG * this.#taskCount;
     await cluster.client.call('produce', {
       topic: input,
       count,
@@ -143,14 +151,14 @@ export class WatchedGroup {
       await (name === 'a' ? this.victim : this.app).update(name, options);
   }
 
-  /** Waits until each process has one active task and this many standbys in all. */
+  /** Waits until each thread has one active task and this many standbys in all. */
   balanced(standbyCount: number): Promise<GroupStateResponse> {
     return this.app.group(
-      'one task on each process',
+      'one task on each thread',
       ({ state, members, pending }) =>
         state === 'Stable' &&
         pending.staged.length === 0 &&
-        members.length === this.names.length &&
+        members.length === this.#taskCount &&
         members.every(
           ({ assigned, isDirect }) => assigned.active.length === 1 && isDirect !== null,
         ) &&
@@ -166,7 +174,7 @@ export class WatchedGroup {
     if (this.kind.lacksStandbys) return this.balanced(0);
     let details = '';
     const poll = async () => {
-      const group = await this.balanced(this.names.length);
+      const group = await this.balanced(this.#taskCount);
       const topic = `${this.id}-counts-changelog`;
       const ends = (await this.app.cluster.client.call('endOffsets', { topic })) as number[];
       const lags = ends.map((end, partition) => {
@@ -196,7 +204,7 @@ export class WatchedGroup {
   }
 
   memberOfVictim({ members }: GroupStateResponse): MemberView | undefined {
-    return members.find(({ clientId }) => clientId.startsWith(`${this.id}-a-`));
+    return members.find((member) => this.#isOfVictim(member));
   }
 
   async journal(sinceMs: number, pattern = /./): Promise<readonly Line[]> {
@@ -206,24 +214,39 @@ export class WatchedGroup {
       .filter(({ text }) => pattern.test(text));
   }
 
+  /** Returns the number of records that each restoration of an active task has read since a time. */
+  restorations(sinceMs: number): readonly number[] {
+    return [this.app, this.victim]
+      .flatMap(({ cluster }) => cluster.client.lines)
+      .filter(({ event }) => event === 'restore-end' || event === 'restore-suspended')
+      .filter(({ partition, at = 0 }) => partition?.startsWith(`${this.id}-`) && at >= sinceMs)
+      .map(({ records }) => records ?? expect.fail('A restoration has no number of records'));
+  }
+
   /** Expects that only `a` is removed, for its silence and in about the timeout. Returns the delay. */
   async expectTakeover(
     before: GroupStateResponse,
     frozenAtMs: number,
     timeoutMs: number,
+    intervalMs = HEARTBEAT_INTERVAL_MS,
   ): Promise<number> {
     const poll = async () => {
       const lines = await this.journal(frozenAtMs, /was removed/);
       return lines.length > 0 && lines;
     };
     const lines = await waitFor(`a removal from ${this.id}`, poll, WAIT);
-    const memberId = this.memberOfVictim(before)?.memberId;
-    expect(lines.map(({ text }) => text.split(';')[0])).to.deep.equal([
-      `${memberId} was removed because its process was silent for ${timeoutMs} ms`,
-    ]);
+    const removals = lines
+      .flatMap(({ text }) => text.split('; '))
+      .filter((reason) => reason.includes('was removed'));
+    const cause = `its process was silent for ${timeoutMs} ms`;
+    expect(removals).to.have.members(
+      before.members
+        .filter((member) => this.#isOfVictim(member))
+        .map(({ memberId }) => `${memberId} was removed because ${cause}`),
+    );
     const delayMs = (lines[0]?.atMs ?? 0) - frozenAtMs;
     expect(delayMs, `the removal from ${this.id}`).to.be.within(
-      timeoutMs - 2 * HEARTBEAT_INTERVAL_MS,
+      timeoutMs - intervalMs - HEARTBEAT_DELAY_MAX_MS,
       timeoutMs + REMOVAL_DELAY_MAX_MS,
     );
     return delayMs;
@@ -232,7 +255,7 @@ export class WatchedGroup {
   /** Expects that the group processes with the members that it had before, in the same epoch. */
   async expectNoRemoval(before: GroupStateResponse, sinceMs: number): Promise<void> {
     await this.processes();
-    const after = await this.app.settled(this.names.length);
+    const after = await this.app.settled(this.#taskCount);
     expect(await this.journal(sinceMs, /was removed/), this.id).to.deep.equal([]);
     const summary = ({ groupEpoch, members }: GroupStateResponse) => ({
       groupEpoch,
@@ -264,6 +287,10 @@ export class WatchedGroup {
     );
     const problems = [...this.app.problems(), ...(this.#victim?.problems() ?? [])];
     console.log([`The journal of ${this.id}:`, ...lines, ...problems].join('\n'));
+  }
+
+  #isOfVictim({ clientId }: MemberView): boolean {
+    return clientId.startsWith(`${this.id}-a-`);
   }
 
   #identityOf(name: string): Options {

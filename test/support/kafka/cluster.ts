@@ -25,6 +25,8 @@ export type KafkaCluster = {
   resume(brokerId: number): Promise<void>;
   /** Starts the broker with its existing data, after a graceful stop if it is running. */
   restart(brokerId: number): Promise<void>;
+  /** Starts all stopped brokers at once, as is necessary once most controllers are down. */
+  startStopped(): Promise<void>;
   /** Starts a broker with an empty disk at a new address. It is not added to `addresses`. */
   add(brokerId: number): Promise<void>;
   /** Stops a broker gracefully, if it is running, and deletes its data. */
@@ -117,6 +119,7 @@ async function startOnPorts(
     pause: (brokerId) => runScript('pause', brokerId),
     resume: (brokerId) => runScript('resume', brokerId),
     restart: (brokerId) => runScript('restart', brokerId),
+    startStopped: () => runScript('restart'),
     add: async (brokerId) => runScript('add', brokerId, await freePorts(PORTS_PER_BROKER)),
     remove: (brokerId) => runScript('remove', brokerId),
     certify: (name, days, authority = 'ca') => runScript('certify', name, days, authority),
