@@ -15,7 +15,7 @@ import { type Finding, judgeLife, signatureOf, type Verdict } from './lives/verd
 import type { SearchLimits, Tally } from './tally.ts';
 
 /** The applications mostly wait. More lives than these would starve each other on two cores. */
-const SHARED_LIVES = 9;
+const SHARED_LIVES = 12;
 const BATCH_SIZE = 4;
 const RUNS_OF_A_FAILURE = 3;
 const JVM_OPTIONS = ['-Dorg.slf4j.simpleLogger.showDateTime=true'];
@@ -92,22 +92,19 @@ export class LifePlayer {
       ),
     );
     await client.kill();
-    const outcome = outcomeOf(results);
-    if (outcome instanceof Error || outcome.failure !== undefined) {
-      const url = `http://${gateway.admin}/groups/${id}h/journal?limit=1000`;
-      const journal = await fetchWithToken(url).then((response) => response.text(), errorMessage);
-      const sections = [
-        [describeLife(life), ...runs.flatMap(({ timeline }) => timeline)],
-        gateway.log.filter((line) => line.includes(id)),
-        [...client.log, ...logs],
-        [journal],
-      ];
-      writeFileSync(join(this.logDir, `${id}.log`), sections.flat().join('\n'));
-    }
+    const url = `http://${gateway.admin}/groups/${id}h/journal?limit=1000`;
+    const journal = await fetchWithToken(url).then((response) => response.text(), errorMessage);
+    const sections = [
+      [describeLife(life), ...runs.flatMap(({ timeline }) => timeline)],
+      gateway.log.filter((line) => line.includes(id)),
+      [...client.log, ...logs],
+      [journal],
+    ];
+    writeFileSync(join(this.logDir, `${id}.log`), sections.flat().join('\n'));
     // The search would otherwise keep the output of every JVM until it ends.
     client.log.length = 0;
     client.lines.length = 0;
-    return outcome;
+    return outcomeOf(results);
   }
 }
 
@@ -155,7 +152,7 @@ export async function searchLives(
   async function examine(whole: Life, failure: Finding): Promise<string | undefined> {
     const life = { ...whole, steps: whole.steps.filter(({ number }) => number <= failure.step) };
     const heading = `Seed ${life.seed}, step ${failure.step}: ${signatureOf(failure)}. ${failure.text}`;
-    console.log(`${heading}\nRepeating it. The logs are in ${player.logDir}.`);
+    console.log(`${heading}\nRepeating it.`);
     const repeats = await fail(Array(RUNS_OF_A_FAILURE - 1).fill(life), failure);
     if (repeats.includes(false)) {
       console.log(`Seed ${life.seed} has not repeated its difference: ${replayFlags(life)}`);
@@ -200,6 +197,7 @@ export async function searchLives(
     }
   }
 
+  console.log(`The logs are in ${player.logDir}.`);
   const shared = livesOf(false);
   await Promise.all([
     ...Array.from({ length: SHARED_LIVES }, () => work(shared, 1)),

@@ -1,6 +1,14 @@
 /** Puts a life into plain words. */
 
-import type { Application, Change, Disk, Life, Step } from './life.ts';
+import {
+  type Application,
+  type Change,
+  type Disk,
+  type Life,
+  needsRunningApplication,
+  type Step,
+  staysStopped,
+} from './life.ts';
 
 const MODES = {
   classic: 'under the classic protocol',
@@ -32,7 +40,7 @@ export function describeLife(life: Life): string {
   return [
     `An ${guarantee} application starts ${MODES[mode]}, with ${members} and ${standbys === 1 ? 'a' : 'no'} standby.`,
     `It has ${describeApplication(application)}.`,
-    ...steps.map((step) => `${step.number}. ${describeStep(step)}`),
+    ...steps.map((step, index) => `${step.number}. ${describeStep(step, steps[index + 1])}`),
   ].join('\n');
 }
 
@@ -48,12 +56,11 @@ function describeApplication(application: Application): string {
   return new Intl.ListFormat('en').format(parts.filter((part) => part !== false));
 }
 
-function describeStep(step: Step): string {
-  const afterwards = [
-    step.staysStopped && 'A stop continues into the next step if it can.',
-    step.rows !== undefined && `The next input ${step.rows}s rows.`,
-  ];
-  return [describeAction(step), ...afterwards.filter((text) => text !== false)].join(' ');
+function describeStep(step: Step, next: Step | undefined): string {
+  if (staysStopped(step, next) && !needsRunningApplication(step))
+    return `${describeAction(step)} A stop lasts into the next step.`;
+  const rows = step.rows === undefined ? '' : ` The next input ${step.rows}s rows.`;
+  return `${describeAction(step)}${rows}`;
 }
 
 function describeAction(step: Step): string {
@@ -67,7 +74,7 @@ function describeAction(step: Step): string {
     case 'restartServer':
       return `An operator restarts ${step.server}.`;
     case 'migrate':
-      return `The application migrates in a full stop, to the ${step.toOther === 0 ? 'first' : 'second'} other of: classic, gateway, direct mode.`;
+      return `After a full stop, the application runs ${MODES[step.to]}.`;
     case 'stop':
       return `All instances stop, and each starts on ${DISKS[step.disk]}.`;
     case 'longStop':

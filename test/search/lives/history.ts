@@ -41,6 +41,8 @@ export class History {
   /** Whether a tool has set all offsets of an input during this stop. */
   looksReset = false;
   hasLostRepartitionTopic = false;
+  /** Whether it has been reset during this stop, so that no version can lose state. */
+  #isReset = false;
   readonly #life: Life;
   /** The stores whose changelog was deleted, until that loss is accepted or reset. */
   readonly #lost = new Set<Store>();
@@ -104,6 +106,7 @@ export class History {
     this.working = this.version;
     for (const store of STORES) this.#usedChangelogs.add(identityOf(store, this.version));
     this.looksReset = false;
+    this.#isReset = false;
     this.hasLostRepartitionTopic = false;
   }
 
@@ -112,14 +115,16 @@ export class History {
   }
 
   reset(): void {
-    for (const facts of [this.#lost, this.#usedChangelogs, this.#gaps, this.#returns])
-      facts.clear();
+    // A reset can leave the changelogs of earlier versions.
+    for (const facts of [this.#lost, this.#gaps, this.#returns]) facts.clear();
+    this.#isReset = true;
     this.working = this.version;
     this.previous = undefined;
   }
 
   /** Returns the cause that a message names, if the life has given the application that cause to stop. */
   causeOf(message: string): Cause | undefined {
+    if (this.#isReset) return undefined;
     const isNamed = (store: Store) => message.includes(changelogOf(store, this.working) ?? '\0');
     const lost = [...this.#lost].filter(isNamed);
     if (lost.length > 0) return { kind: 'lostChangelog', stores: lost, excuse: 'refusedLoss' };

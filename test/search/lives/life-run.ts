@@ -10,10 +10,10 @@ import type { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { Copies } from './copies.ts';
 import { type Cause, History } from './history.ts';
 import { Instances } from './instances.ts';
-import type { Life, Mode, Step } from './life.ts';
+import { hasOwnServers, type Life, type Mode, type Step, staysStopped, stopsAll } from './life.ts';
 import { Model, type RowChange, STORES, storeOf } from './model.ts';
-import type { Servers } from './servers.ts';
-import { needsRunningApplication, playStep, reset, stopsAll } from './steps.ts';
+import { OFFSETS_RETENTION_MS, type Servers } from './servers.ts';
+import { playStep, reset } from './steps.ts';
 import { Topics } from './topics.ts';
 import type { Finding } from './verdict.ts';
 
@@ -21,6 +21,8 @@ import type { Finding } from './verdict.ts';
 const STEP_GRACE_MS = 2_000;
 /** A lost topic and a refused version each need a way out of their own. */
 const WAYS_OUT_MAX = 3;
+/** An instance with a JVM of its own can take this long to join. */
+const JOIN_MS = 15_000;
 const CHANGED_KEYS = { put: 8, delete: 4 };
 
 export type Stage = {
@@ -47,6 +49,7 @@ export class LifeRun {
   isInexact = false;
   #step: Step | undefined;
   #reviewedUntilMs = 0;
+  #lastStop: { readonly atMs: number; readonly wasOnHeadgate: boolean } | undefined;
 
   /** @param isClassic Keeps the application under the classic protocol, whatever its mode. */
   constructor(id: string, life: Life, stage: Stage, isClassic: boolean) {
@@ -80,9 +83,8 @@ export class LifeRun {
       this.#step = step;
       this.note(`step ${step.number}: ${step.kind}`);
       await playStep(this, step);
-      const next = steps[index + 1];
       if (!this.instances.areRunning) {
-        if (step.staysStopped && next !== undefined && !needsRunningApplication(next)) continue;
+        if (staysStopped(step, steps[index + 1])) continue;
         await this.writeRound();
         await this.startAll();
       }
@@ -125,6 +127,7 @@ export class LifeRun {
   }
 
   async startAll(): Promise<void> {
+    await this.#noteExpiry();
     await Promise.all(this.instances.disks.map((disk) => this.start(disk)));
   }
 
@@ -138,6 +141,19 @@ export class LifeRun {
     if (!this.instances.areRunning) return;
     await Promise.all(this.app.instances.map((disk) => this.close(disk)));
     await this.instances.waitUntilEmpty();
+    this.#lastStop = { atMs: Date.now(), wasOnHeadgate: this.app.isOnHeadgate };
+  }
+
+  /** Headgate keeps the offsets of a group that has stopped there, for as long as it has a changelog. */
+  async #noteExpiry(): Promise<void> {
+    const stop = this.#lastStop;
+    this.#lastStop = undefined;
+    if (stop === undefined || !hasOwnServers(this.life.seed)) return;
+    if (Date.now() - stop.atMs < OFFSETS_RETENTION_MS - JOIN_MS) return;
+    const hasChangelog = (await this.app.internalTopics()).some((name) =>
+      name.endsWith('-changelog'),
+    );
+    if (!stop.wasOnHeadgate || !hasChangelog) this.history.openGap('all', 'offsetsWithoutState');
   }
 
   /** Writes a round, judges the output, and follows the ways out of any refusals. Returns whether the life goes on. */

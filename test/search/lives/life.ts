@@ -6,7 +6,8 @@
 import { SeededRandom } from '../../support/seeded-random.ts';
 
 /** The coordinator of the run on Headgate. It is classic before a migration, and after one back. */
-export type Mode = 'classic' | 'gateway' | 'direct';
+export type Mode = (typeof MODES)[number];
+const MODES = ['classic', 'gateway', 'direct'] as const;
 
 /** A version of the topology, which `LifeCatalogue.java` builds. */
 export type Application = {
@@ -35,7 +36,7 @@ export type Action =
   | { readonly kind: 'scale'; readonly disk: Exclude<Disk, 'kept'> }
   | { readonly kind: 'compact' }
   | { readonly kind: 'restartServer'; readonly server: 'Headgate' | 'the broker' }
-  | { readonly kind: 'migrate'; readonly toOther: 0 | 1 }
+  | { readonly kind: 'migrate'; readonly to: Mode }
   | { readonly kind: 'stop'; readonly disk: Disk }
   | { readonly kind: 'longStop'; readonly beyond: 'offsets' | 'tombstones' }
   | { readonly kind: 'reset'; readonly by: 'commands' | 'toolOnHeadgate' | 'toolOnBrokers' }
@@ -88,16 +89,19 @@ class Chance extends SeededRandom {
 export function generateLife(seed: number): Life {
   const chance = new Chance(seed);
   const application = generateApplication(chance);
+  const firstMode = chance.pick('direct', 'direct', 'direct', 'gateway', 'gateway', 'classic');
+  let mode: Mode = firstMode;
   const actions: Action[] = [];
   for (const length = 6 + chance.below(7); actions.length < length;) {
-    const action = generateAction(chance, hasOwnServers(seed));
+    const action = generateAction(chance, mode, hasOwnServers(seed));
+    if (action.kind === 'migrate') mode = action.to;
     // All lives of a batch wait for the one restart of their broker.
     if (!restartsBroker(action) || !actions.some(restartsBroker)) actions.push(action);
   }
   return {
     seed,
     guarantee: chance.pick('at-least-once', 'at-least-once', 'exactly-once'),
-    mode: chance.pick('direct', 'direct', 'direct', 'gateway', 'gateway', 'classic'),
+    mode: firstMode,
     instances: chance.pick(1, 2),
     standbys: chance.pick(0, 0, 1),
     isStatic: chance.percent(25),
@@ -112,7 +116,30 @@ export function generateLife(seed: number): Life {
   };
 }
 
-export function restartsBroker(action: Action): boolean {
+export function needsRunningApplication({ kind }: Step): boolean {
+  return kind === 'restart' || kind === 'scale' || kind === 'compact' || kind === 'migrate';
+}
+
+/** Whether a step is certain to stop all instances. */
+export function stopsAll(step: Step): boolean {
+  if (step.kind === 'deploy') return !step.isRolling;
+  if (step.kind === 'deleteTopic') return !(step.isRunning && step.topic === 'busy changelog');
+  return (
+    step.kind === 'migrate' || !(needsRunningApplication(step) || step.kind === 'restartServer')
+  );
+}
+
+/** Whether an application that a step has left stopped starts only after the next one. */
+export function staysStopped(step: Step, next: Step | undefined): boolean {
+  return (
+    step.staysStopped &&
+    step.kind !== 'migrate' &&
+    next !== undefined &&
+    !needsRunningApplication(next)
+  );
+}
+
+function restartsBroker(action: Action): boolean {
   return action.kind === 'restartServer' && action.server === 'the broker';
 }
 
@@ -136,7 +163,7 @@ function generateApplication(chance: Chance): Application {
   };
 }
 
-function generateAction(chance: Chance, hasOwnServers: boolean): Action {
+function generateAction(chance: Chance, mode: Mode, hasOwnServers: boolean): Action {
   const disk = () => chance.pick('kept', 'kept', 'kept', 'old', 'empty');
   const restart = (): Action => ({
     kind: 'restart',
@@ -152,7 +179,11 @@ function generateAction(chance: Chance, hasOwnServers: boolean): Action {
     [24, restart],
     [5, () => ({ kind: 'scale', disk: chance.pick('old', 'empty') })],
     [10, () => ({ kind: 'compact' })],
-    [5, () => ({ kind: 'migrate', toOther: chance.pick(0, 1) })],
+    // Headgate has no part in a step under the classic protocol, so an application soon leaves it.
+    [
+      mode === 'classic' ? 120 : 5,
+      () => ({ kind: 'migrate', to: chance.pick(...MODES.filter((other) => other !== mode)) }),
+    ],
     [7, () => ({ kind: 'stop', disk: disk() })],
     [2, () => ({ kind: 'longStop', beyond: 'tombstones' })],
     [6, () => ({ kind: 'reset', by: chance.pick('commands', 'toolOnHeadgate', 'toolOnBrokers') })],

@@ -15,6 +15,9 @@ import {
 } from '../../support/kafka/secure-cluster.ts';
 import { releasedLibraryJar, releasedMainFile } from '../../support/released-build.ts';
 
+/** How long a broker that lets offsets expire keeps those of an empty group. */
+export const OFFSETS_RETENTION_MS = SHORT_RETENTION['offsets.retention.minutes'] * 60_000;
+
 /** The server and the Java library that a search tests. */
 export type Build = { readonly main: string; readonly jar: string };
 

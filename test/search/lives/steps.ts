@@ -4,14 +4,14 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SHORT_RETENTION } from '../../interop/lost-state/scenarios.ts';
 import { resetApplication } from '../../interop/lost-state/ways-out.ts';
 import type { ToolName } from '../../support/kafka/kafka-tools.ts';
 import { changelogOf } from './history.ts';
 import { TOMBSTONE_RETENTION_MS } from './instances.ts';
-import type { Application, Change, Mode, Step } from './life.ts';
+import { type Application, type Change, type Step, stopsAll } from './life.ts';
 import type { LifeRun } from './life-run.ts';
 import { STORES } from './model.ts';
+import { OFFSETS_RETENTION_MS } from './servers.ts';
 
 type StepOf<Kind> = Extract<Step, { kind: Kind }>;
 
@@ -20,24 +20,10 @@ const ABSENCE_MS = 7_000;
 /** The broker compacts a tombstone once to start its retention, and again to remove it. */
 const EXPIRY_MS = TOMBSTONE_RETENTION_MS + 10_000;
 const TOUCH_INTERVAL_MS = 3_000;
-const OFFSETS_EXPIRY_MS = SHORT_RETENTION['offsets.retention.minutes'] * 60_000 + 30_000;
+const OFFSETS_EXPIRY_MS = OFFSETS_RETENTION_MS + 30_000;
 /** An operator takes at least this long for the next step, and a coordinator may look meanwhile. */
 const OPERATOR_MS = 3_000;
 const DELETION = { kind: 'delete', keyCount: 6 } as const;
-const MODES: readonly Mode[] = ['classic', 'gateway', 'direct'];
-
-export function needsRunningApplication({ kind }: Step): boolean {
-  return kind === 'restart' || kind === 'scale' || kind === 'compact' || kind === 'migrate';
-}
-
-/** Whether a step is certain to stop all instances. */
-export function stopsAll(step: Step): boolean {
-  if (step.kind === 'deploy') return !step.isRolling;
-  if (step.kind === 'deleteTopic') return !(step.isRunning && step.topic === 'busy changelog');
-  return (
-    step.kind === 'migrate' || !(needsRunningApplication(step) || step.kind === 'restartServer')
-  );
-}
 
 export async function playStep(run: LifeRun, step: Step): Promise<void> {
   if (stopsAll(step)) await stop(run);
@@ -56,7 +42,7 @@ export async function playStep(run: LifeRun, step: Step): Promise<void> {
     case 'stop':
       return replaceDisks(run, step);
     case 'longStop':
-      return step.beyond === 'offsets' ? outlastOffsets(run) : outlastTombstones(run);
+      return step.beyond === 'offsets' ? sleep(OFFSETS_EXPIRY_MS) : outlastTombstones(run);
     case 'reset':
       // A key's records are then in two partitions, so their order would be a matter of chance.
       return run.history.hasGrown ? undefined : reset(run, step.by);
@@ -145,9 +131,8 @@ async function restartServer(run: LifeRun, { server }: StepOf<'restartServer'>):
 }
 
 /** These are the steps of "A full stop" in docs/migration.md. */
-async function migrate(run: LifeRun, { toOther }: StepOf<'migrate'>): Promise<void> {
+async function migrate(run: LifeRun, { to: mode }: StepOf<'migrate'>): Promise<void> {
   const { history, instances } = run;
-  const mode = MODES.filter((other) => other !== history.mode)[toOther] ?? 'direct';
   history.mode = mode;
   if (run.isClassic) return;
   if (mode === 'classic') await instances.waitUntilEmpty(run.app.cluster.brokers);
@@ -160,11 +145,6 @@ function replaceDisks({ instances }: LifeRun, { disk: kind }: StepOf<'stop'>): v
   const successors = instances.disks.map(() => instances.takeDisk(kind));
   for (const disk of [...instances.disks]) instances.putAside(disk);
   instances.disks.push(...successors);
-}
-
-async function outlastOffsets({ app, history }: LifeRun): Promise<void> {
-  if (!app.isOnHeadgate || !history.hasChangelog) history.openGap('all', 'offsetsWithoutState');
-  await sleep(OFFSETS_EXPIRY_MS);
 }
 
 async function outlastTombstones(run: LifeRun): Promise<void> {

@@ -10,6 +10,7 @@ export class Topics {
   readonly #instances: Instances;
   readonly #model: Model;
   readonly #application: Application;
+  readonly #committedEnds = new Map<string, string>();
   #inputPartitions = PARTITIONS;
   #output = { ends: '', values: {} as Output };
 
@@ -129,7 +130,12 @@ export class Topics {
     if (guarantee === 'exactly-once') return;
     await this.#app.commitsEnd(input);
     if (this.#application.repartition === 'none') return;
-    for (const topic of await this.#app.internalTopics())
-      if (topic.endsWith('-repartition')) await this.#app.commitsEnd(topic);
+    const topics = await this.#app.internalTopics();
+    for (const topic of topics.filter((name) => name.endsWith('-repartition'))) {
+      // The topic of an earlier version does not grow, and its offsets can expire.
+      const ends = String(await this.#call('endOffsets', { topic }));
+      if (ends !== this.#committedEnds.get(topic)) await this.#app.commitsEnd(topic);
+      this.#committedEnds.set(topic, ends);
+    }
   }
 }
