@@ -77,18 +77,14 @@ export async function podMonitorJob(cluster: Cluster) {
     await cluster.shell(`kubectl get secret ${name} -o 'go-template=${template}' >${name}.${key}`);
     return `${name}.${key}`;
   };
-  const keep = (label: string, regex: string | undefined) => ({
-    action: 'keep',
-    source_labels: [`__meta_kubernetes_pod_${label}`],
-    regex,
-  });
-  const kubeconfig = await cluster.shell('printf %s "$KUBECONFIG"');
+  // Debian's Prometheus lacks the discovery of pods, so kubectl resolves the selector and the port's name.
+  const labels = Object.entries(selector.matchLabels).map((label) => label.join('='));
+  const address = `{.status.podIP}:{.spec.containers[0].ports[?(@.name=="${port}")].containerPort}`;
+  const addresses = await cluster.shell(
+    `kubectl get pods -l ${labels.join(',')} -o 'jsonpath={range .items[*]}${address} {end}'`,
+  );
   return {
-    kubernetes_sd_configs: [{ role: 'pod', kubeconfig_file: kubeconfig }],
-    relabel_configs: [
-      ...Object.entries(selector.matchLabels).map(([name, value]) => keep(`label_${name}`, value)),
-      keep('container_port_name', port),
-    ],
+    static_configs: [{ targets: addresses.trim().split(' ') }],
     scheme,
     tls_config: {
       ca_file: await readSecret(tlsConfig.ca.secret),
