@@ -172,7 +172,9 @@ export const EXCEPTIONS = {
 
   // The goals of placement that go beyond the promises
   memberDown: placementGap('a member is down'),
-  standbyWait: placementGap('a group with a takeover timeout waits for a process to return'),
+  standbyWait: placementGap(
+    'a group that has set a takeover timeout waits for a process to return',
+  ),
   redirectedHandover: placementGap('a new target redirects a handover'),
   heldHandover: placementGap('a receiver is drained while the holder keeps its task'),
   earlyHandover: placementGap("a busy changelog's end is measured again"),

@@ -157,7 +157,7 @@ describe('the readiness of a classic group', () => {
       return statusWith({ observed: { join } }, { ...GROUP_SETTINGS, ...changes }).warnings;
     };
     expect(warnings(10_000).join()).to.match(
-      /timeout of 10 s .* for 45 s\. .* headgate groups config g --set streams.takeover.timeout.ms=10000 /,
+      /timeout of 10 s .* for up to 45 s\. .* headgate groups config g --set streams.takeover.timeout.ms=10000 /,
     );
     expect(warnings(45_000, { sessionTimeoutMs: 60_000 })).to.deep.equal([]);
     expect(warnings(10_000, { takeoverTimeoutMs: 10_000 })).to.deep.equal([]);
