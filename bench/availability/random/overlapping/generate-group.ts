@@ -69,6 +69,10 @@ export function generateGroup(
         'producer.transaction.timeout.ms': PLACEMENT_TIMEOUTS['producer.transaction.timeout.ms'],
       }),
       ...(hasShortCommits && { 'commit.interval.ms': 1000 }),
+      // Five groups that commit every 100 ms starve each other's open tasks on two cores.
+      ...(needsDefaultTimeout && {
+        'commit.interval.ms': PLACEMENT_TIMEOUTS['commit.interval.ms'],
+      }),
     },
     hasPunctuator: false,
     skipsFailedWrites: false,
