@@ -187,9 +187,9 @@ const STANDBY_OPERATIONS: readonly Operation[] = [
   ['kill', modified(FAILURE_ARMS, 'records=20000')],
 ];
 
-/** Exactly-once and one standby, with default settings otherwise. */
+/** Exactly-once and one standby, with default settings otherwise. A failed instance cannot leave. */
 const DEFAULT_ARMS = modified(
-  ['kafka-classic', 'headgate+direct=true'],
+  ['kafka-classic+leave=true', 'headgate+direct=true'],
   'eos=true+standbys=1+records=20000',
 );
 const DEFAULT_OPERATIONS: readonly Operation[] = [
