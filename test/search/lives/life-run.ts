@@ -166,6 +166,7 @@ export class LifeRun {
       if (verdict === 'wrong') return this.#reportWrong(evidence);
       if (verdict === 'right') {
         await this.topics.waitForCommits();
+        this.model.confirm();
         this.history.work();
         this.keepsTasks = false;
         this.instances.forgetFailures();

@@ -93,7 +93,7 @@ export function generateLife(seed: number): Life {
   let mode: Mode = firstMode;
   const actions: Action[] = [];
   for (const length = 6 + chance.below(7); actions.length < length;) {
-    const action = generateAction(chance, mode, hasOwnServers(seed));
+    const action = generateAction(chance, application, mode, hasOwnServers(seed));
     if (action.kind === 'migrate') mode = action.to;
     // All lives of a batch wait for the one restart of their broker.
     if (!restartsBroker(action) || !actions.some(restartsBroker)) actions.push(action);
@@ -163,16 +163,24 @@ function generateApplication(chance: Chance): Application {
   };
 }
 
-function generateAction(chance: Chance, mode: Mode, hasOwnServers: boolean): Action {
+function generateAction(
+  chance: Chance,
+  application: Application,
+  mode: Mode,
+  hasOwnServers: boolean,
+): Action {
   const disk = () => chance.pick('kept', 'kept', 'kept', 'old', 'empty');
   const restart = (): Action => ({
     kind: 'restart',
     by: chance.pick('stop', 'stop', 'kill', 'kill', 'drain'),
     disk: disk(),
   });
+  // No coordinator can see the name of a store without a changelog.
+  const name = application.isLogged ? 'name' : 'filter';
+  const optimization = application.hasTable ? 'optimization' : 'filter';
   const deploy = (): Action => ({
     kind: 'deploy',
-    change: chance.pick('filter', 'filter', 'spare', 'name', 'name', 'optimization', 'rollback'),
+    change: chance.pick('filter', 'filter', 'spare', name, name, optimization, 'rollback'),
     isRolling: chance.percent(40),
   });
   const weighted: readonly (readonly [weight: number, create: () => Action])[] = [

@@ -28,9 +28,22 @@ describe('the model of a life', () => {
     model.skipBacklog();
     model.write();
     model.process();
+    model.confirm();
     model.reset();
     model.process();
     expect(model.expected()['count:a']).to.deep.equal(['1=1', '3=2', '2=1', '3=2']);
+  });
+
+  it('expects a round only once if a refusal and a reset have come before it', () => {
+    const model = new Model(['a'], ['count']);
+    model.write();
+    model.process();
+    model.confirm();
+    model.write();
+    model.process();
+    model.reset();
+    model.process();
+    expect(model.expected()['count:a']).to.deep.equal(['1=1', '1=1', '2=2']);
   });
 
   it('compares neither an abandoned store nor the earlier rounds of a table', () => {

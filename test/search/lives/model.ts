@@ -23,7 +23,9 @@ export class Model {
   readonly #marks = new Map<string, number>();
   /** The rows of both tables. */
   readonly #rows = new Map<string, number>();
-  readonly #output = new Map<string, string[]>();
+  #output = new Map<string, string[]>();
+  /** The output that the application has really written. */
+  #confirmed = new Map<string, string[]>();
   /** The stores whose loss the team has accepted. An old disk may still have their rows. */
   readonly #abandoned = new Set<Store>();
 
@@ -69,11 +71,17 @@ export class Model {
     this.skipBacklog();
   }
 
+  confirm(): void {
+    this.#confirmed = structuredClone(this.#output);
+  }
+
   skipBacklog(): void {
     this.#position = this.#input.length;
   }
 
+  /** The output since {@link confirm} is no longer due, because a refused application has not written it. */
   reset(): void {
+    this.#output = structuredClone(this.#confirmed);
     this.#position = 0;
     for (const state of [this.#counts, this.#marks]) state.clear();
   }

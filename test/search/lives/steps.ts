@@ -209,10 +209,8 @@ async function skip(run: LifeRun, { what, isOnBrokers }: StepOf<'skip'>): Promis
 function changed(old: Application, change: Change, previous = old): Application {
   if (change === 'rollback') return previous;
   if (change === 'spare') return { ...old, hasSpare: !old.hasSpare };
-  if (change === 'optimization' && old.hasTable) return { ...old, isOptimized: !old.isOptimized };
-  // No coordinator can see the name of a store without a changelog.
-  if (change === 'name' && old.isLogged)
-    return { ...old, storeName: `${old.storeName ?? 'count'}s` };
+  if (change === 'optimization') return { ...old, isOptimized: !old.isOptimized };
+  if (change === 'name') return { ...old, storeName: `${old.storeName ?? 'count'}s` };
   return { ...old, hasFilter: !old.hasFilter };
 }
 
