@@ -4,6 +4,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { errorMessage } from '../../../machines/lib/error-message.ts';
+import type { RoundApplication } from '../../interop/lost-state/round-application.ts';
 import { resetApplication } from '../../interop/lost-state/ways-out.ts';
 import type { ToolName } from '../../support/kafka/kafka-tools.ts';
 import { changelogOf } from './history.ts';
@@ -174,9 +176,20 @@ async function runTool(
   if (code !== 0 || /^Error/im.test(output)) throw new Error(`${tool} has failed: ${output}`);
 }
 
+/** The deletion asks for another attempt while the classic group of any other life rebalances. */
+async function tryReset(app: RoundApplication): Promise<boolean> {
+  try {
+    await resetApplication(app);
+    return true;
+  } catch (error) {
+    if (errorMessage(error).includes('unknown while it rebalances. Try again')) return false;
+    throw error;
+  }
+}
+
 export async function reset(run: LifeRun, by: StepOf<'reset'>['by']): Promise<void> {
   const { app, topics } = run;
-  if (by === 'commands' && app.isOnHeadgate) await resetApplication(app);
+  if (by === 'commands' && app.isOnHeadgate) await app.waitFor('the reset', () => tryReset(app));
   else {
     const args = ['--application-id', app.id, '--input-topics', topics.inputs.join(',')];
     await runTool(run, 'kafka-streams-application-reset', by !== 'toolOnHeadgate', args);
