@@ -3,6 +3,7 @@
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errorMessage } from '../../machines/lib/error-message.ts';
 import { startDirectClient } from '../support/direct/direct-application.ts';
 import { fetchWithToken } from '../support/security/admin-token.ts';
@@ -18,6 +19,8 @@ import type { SearchLimits, Tally } from './tally.ts';
 const SHARED_LIVES = 12;
 const BATCH_SIZE = 4;
 const RUNS_OF_A_FAILURE = 3;
+/** JVMs that start all at once starve the brokers, and their first requests time out. */
+const START_INTERVAL_MS = 10_000;
 const JVM_OPTIONS = ['-Dorg.slf4j.simpleLogger.showDateTime=true'];
 
 export type LifeSearch = {
@@ -200,7 +203,10 @@ export async function searchLives(
   console.log(`The logs are in ${player.logDir}.`);
   const shared = livesOf(false);
   await Promise.all([
-    ...Array.from({ length: SHARED_LIVES }, () => work(shared, 1)),
+    ...Array.from({ length: Math.min(SHARED_LIVES, count) }, async (_, index) => {
+      await sleep(index * START_INTERVAL_MS);
+      await work(shared, 1);
+    }),
     work(livesOf(true), BATCH_SIZE),
   ]);
 }
