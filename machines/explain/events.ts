@@ -255,6 +255,10 @@ export type JournalEvent =
   | ({ readonly type: 'rebalanceEnded'; readonly rebalance: Rebalance } & LongestPauses)
   /** `loadedAtMs` is when the instance that stops had loaded the group, unless it created the group. */
   | { readonly type: 'coordinatorStopped'; readonly loadedAtMs?: number }
+  /** An instance has loaded the group. Its tasks are not known to run until `membersHeard`. */
+  | { readonly type: 'coordinatorLoaded' }
+  /** Every member has sent a heartbeat since the group was loaded, or is gone. */
+  | { readonly type: 'membersHeard' }
   /** A pause still lasts. The event has its figure so far, which then survives a restart of Headgate. */
   | ({
       readonly type: 'pauseContinued';

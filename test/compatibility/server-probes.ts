@@ -5,6 +5,7 @@ import { decodeEntries } from '../../src/store/journal/journal-index.ts';
 import type { Build, Server } from './build.ts';
 import { GROUPS, type Mode, RESOURCE_TYPE, runScenario, withDeployment } from './scenario.ts';
 import { collect, shapeOf } from './snapshot.ts';
+import { readJournal } from './stored-journal.ts';
 
 const ROUTES = [
   '/',
@@ -47,7 +48,7 @@ export async function readStoredData(server: Server, mode: Mode) {
     nodeIds: brokers.map(({ nodeId }) => nodeId),
     groups: await get('/groups'),
     states: await collect(GROUPS, (group) => get(`/groups/${group}/state`)),
-    journals: await collect(GROUPS, (group) => get(`/groups/${group}/journal`)),
+    journals: await collect(GROUPS, (group) => readJournal(get, group)),
     descriptions: await client.call('StreamsGroupDescribe', 0, { groupIds: GROUPS }),
     groupConfigs: await readOverrides(server, 'group', GROUPS),
     brokerConfigs: await readOverrides(server, 'broker', ['']),

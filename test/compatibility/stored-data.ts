@@ -14,6 +14,7 @@ import { type Mode, withDeployment } from './scenario.ts';
 import { readMetrics, readRoutes, readStoredData } from './server-probes.ts';
 import { collect, fixture, type Probe, readFixture, shapeOf } from './snapshot.ts';
 import { readUnfinishedDrain } from './stored-drain.ts';
+import { readJournal } from './stored-journal.ts';
 import { readLoss } from './stored-loss.ts';
 import { readPauses } from './stored-pauses.ts';
 import { readReports, readSampledWaits } from './stored-reports.ts';
@@ -210,7 +211,7 @@ async function readAllData(server: Server, mode: Mode, release: StoredRelease) {
   // `pending` is not stored, and depends on when the group's topics are first fetched.
   const [{ pending, ...state }, journal, { phase, members }] = await Promise.all([
     server.get<{ pending: unknown }>(`/groups/${MIGRATING}/state`),
-    server.get(`/groups/${MIGRATING}/journal`),
+    readJournal(server.get, MIGRATING),
     server.get<{ phase: string; members: unknown }>(`/groups/${MIGRATING}/migration`),
   ]);
   return { ...data, migration: { state, journal, phase, members } };

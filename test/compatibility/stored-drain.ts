@@ -5,6 +5,7 @@ import type { RebalancesResponse } from '../../src/admin/api/types.ts';
 import type { Server } from './build.ts';
 import { drainState, post } from './running-drain.ts';
 import { createMember, STATELESS_TOPOLOGY, waitForShares } from './scenario.ts';
+import { readJournal } from './stored-journal.ts';
 
 const GROUP = 'unfinished-drain';
 
@@ -29,7 +30,7 @@ export async function storeUnfinishedDrain(server: Server): Promise<void> {
 export async function readUnfinishedDrain({ get }: Server) {
   const { rebalances } = await get<RebalancesResponse>(`/api/rebalances?group=${GROUP}`);
   return {
-    journal: await get(`/groups/${GROUP}/journal`),
+    journal: await readJournal(get, GROUP),
     unfinishedDrains: rebalances.flatMap(({ unfinishedDrains = [] }) => unfinishedDrains),
   };
 }

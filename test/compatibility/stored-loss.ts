@@ -8,6 +8,7 @@ import { waitFor } from '../support/wait-for.ts';
 import { SERVER_WAIT, type Server } from './build.ts';
 import { post } from './running-drain.ts';
 import { createMember, waitForShares } from './scenario.ts';
+import { readJournal } from './stored-journal.ts';
 
 export const STOPPED = 'stopped';
 export const LOST_CHANGELOG = 'stopped-counts-changelog';
@@ -50,7 +51,7 @@ export async function storeLoss(server: Server, kafka: FakeKafka): Promise<void>
 }
 
 export async function readLoss({ client, get }: Server) {
-  const journal = await get(`/groups/${STOPPED}/journal`);
+  const journal = await readJournal(get, STOPPED);
   expect(JSON.stringify(journal)).to.include('"loss accepted"');
   return {
     description: await client.call('StreamsGroupDescribe', 0, { groupIds: [STOPPED] }),

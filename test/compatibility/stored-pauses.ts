@@ -1,14 +1,14 @@
 /** Reads the pauses of single tasks that a stored journal holds, as the timeline shows them. */
 
 import { expect } from 'chai';
-import type { JournalResponse } from '../../src/admin/views.ts';
 import type { Timeline } from '../../src/history/timeline/types.ts';
 import type { Server } from './build.ts';
 import { shapeOf } from './snapshot.ts';
+import { readJournal } from './stored-journal.ts';
 
 /** The period is that of the journal, so that the result does not depend on the store's age. */
 export async function readPauses({ get }: Server, groupId: string) {
-  const { entries } = await get<JournalResponse>(`/groups/${groupId}/journal`);
+  const { entries } = await readJournal(get, groupId);
   expect(JSON.stringify(entries)).to.include('"longestPauses"');
   const times = entries.map(({ atMs }) => atMs);
   const period = `from=${Math.min(...times)}&to=${Math.max(...times)}`;

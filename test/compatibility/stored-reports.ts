@@ -14,6 +14,7 @@ import {
   topology,
   waitForShares,
 } from './scenario.ts';
+import { readJournal } from './stored-journal.ts';
 
 export const REPORTING = 'reporting';
 const LARGE = 'large';
@@ -59,7 +60,7 @@ export async function readReports({ client, get }: Server) {
     { resourceType: RESOURCE_TYPE.group, resourceName: REPORTING, configurationKeys: CONFIG_KEYS },
   ];
   const { results } = await client.call('DescribeConfigs', 4, { resources });
-  const journal = await get(`/groups/${REPORTING}/journal`);
+  const journal = await readJournal(get, REPORTING);
   expect(JSON.stringify(journal)).to.include('"waitsChanged"');
   return {
     configs: Object.fromEntries(
@@ -74,7 +75,7 @@ export async function readReports({ client, get }: Server) {
 }
 
 export async function readSampledWaits({ get }: Server) {
-  const journal = await get(`/groups/${LARGE}/journal`);
+  const journal = await readJournal(get, LARGE);
   expect(JSON.stringify(journal)).to.include('"waits changed"').and.include('"isSampled":true');
   return journal;
 }

@@ -7,6 +7,7 @@ import type { JournalResponse } from '../../src/admin/views.ts';
 import { waitFor } from '../support/wait-for.ts';
 import { type Build, SERVER_WAIT, type Server, type Settings } from './build.ts';
 import { createMember, createTopics, type Mode, topology, waitForShares } from './scenario.ts';
+import { readJournal } from './stored-journal.ts';
 import { readPauses } from './stored-pauses.ts';
 
 type Send = ReturnType<typeof createMember>;
@@ -42,7 +43,7 @@ export async function storeRestorations(build: Build, settings: Settings, mode: 
 }
 
 export async function readRestorations(server: Server) {
-  const journal = await server.get<JournalResponse>(`/groups/${GROUP}/journal`);
+  const journal = await readJournal(server.get, GROUP);
   expect(JSON.stringify(journal)).to.include('"pauseContinued"').and.include('"followsLoad"');
   const path = `/api/rebalances?group=${GROUP}`;
   const { rebalances, otherPauses } = await server.get<RebalancesResponse>(path);

@@ -13,6 +13,7 @@ import {
   topology,
   waitForShares,
 } from './scenario.ts';
+import { readJournal } from './stored-journal.ts';
 
 type Takeover = {
   readonly groupId: string;
@@ -79,6 +80,6 @@ export async function readTakeover(server: Server, { groupId, configs }: Takeove
       described.map(({ name, value, configSource }) => [name, { value, configSource }]),
     ),
     description: await server.client.call('StreamsGroupDescribe', 0, { groupIds: [groupId] }),
-    journal: await server.get(`/groups/${groupId}/journal`),
+    journal: await readJournal(server.get, groupId),
   };
 }
