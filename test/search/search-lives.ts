@@ -71,7 +71,8 @@ export class LifePlayer {
   ): Promise<Outcome> {
     const { broker, build, folder } = servers;
     const id = `life${life.seed}n${++this.#plays}`;
-    const [brokers, clientConfig] = [broker.secureBootstrap, broker.clientConfig('admin', 'plain')];
+    const brokers = broker.cleartextBootstrap;
+    const clientConfig = broker.clientConfig('admin', 'cleartext');
     const jvm = { clientConfig, jar: build.jar, jvmOptions: JVM_OPTIONS };
     const client = this.#search.cleanUps.adopt(startDirectClient(brokers, jvm), (each) =>
       each.kill(),

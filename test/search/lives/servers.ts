@@ -14,6 +14,7 @@ import {
   startSecureCluster,
 } from '../../support/kafka/secure-cluster.ts';
 import { releasedLibraryJar, releasedMainFile } from '../../support/released-build.ts';
+import { ADMIN_TOKEN_FLAGS } from '../../support/security/admin-token.ts';
 
 /** How long a broker that lets offsets expire keeps those of an empty group. */
 export const OFFSETS_RETENTION_MS = SHORT_RETENTION['offsets.retention.minutes'] * 60_000;
@@ -26,7 +27,10 @@ export async function findBuild(isReleased: boolean): Promise<Build> {
   return { main: await releasedMainFile(), jar: await releasedLibraryJar() };
 }
 
-/** A secured broker on which Headgate has only the ACLs that the manual requires. */
+/**
+ * A broker on which Headgate has only the ACLs that the manual requires. Nothing uses TLS, because each
+ * start of an instance opens many connections, and their handshakes would starve the other lives.
+ */
 export class Servers implements AsyncDisposable {
   readonly broker: SecureCluster;
   readonly build: Build;
@@ -66,7 +70,12 @@ export class Servers implements AsyncDisposable {
   async openGateway(): Promise<MeteredGateway> {
     const gateway = await MeteredGateway.open(
       this.folder,
-      [...this.broker.gatewayFlags, '--set', 'gateway.upstream.is.apache.kafka=true'],
+      [
+        ...['--upstream', this.broker.cleartextBootstrap, ...ADMIN_TOKEN_FLAGS],
+        ...['--upstream-config', this.broker.clientConfig('headgate', 'cleartext')],
+        ...['--set', 'security.protocol=SASL_PLAINTEXT'],
+        ...['--set', 'gateway.upstream.is.apache.kafka=true'],
+      ],
       this.build.main,
     );
     return this.#cleanUps.adopt(gateway, () => gateway.close());

@@ -39,11 +39,13 @@ export function applicationAcls(applicationId: string, topics: readonly string[]
 export type SecureCluster = KafkaCluster & {
   /** The SASL_SSL addresses, in the format of `bootstrap.servers`. */
   readonly secureBootstrap: string;
+  /** The SASL_PLAINTEXT addresses. */
+  readonly cleartextBootstrap: string;
   /** The flags of `headgate serve` for SASL_SSL on both sides, including `--upstream`. */
   readonly gatewayFlags: readonly string[];
   readonly caFile: string;
-  /** Returns the path of a client properties file for SASL_SSL. The default is SCRAM-SHA-512. */
-  clientConfig(user: string, mechanism?: 'plain' | 'oauth'): string;
+  /** Returns the path of a client properties file. The default is SCRAM-SHA-512, and `cleartext` is PLAIN without TLS. */
+  clientConfig(user: string, mechanism?: 'plain' | 'oauth' | 'cleartext'): string;
   /** Opens an authenticated connection to a broker. The caller closes it. */
   connect(user: string, brokerId?: number): Promise<WireClient>;
   /** Resolves when every broker applies the ACLs, so all brokers must be running. */
@@ -61,7 +63,9 @@ export async function startSecureCluster(
   const brokerIds = addresses.map((_, index) => index + 1);
   const port = (brokerId: number, listener: keyof typeof PORT_OFFSETS) =>
     Number(addresses[brokerId - 1]?.split(':')[1]) + PORT_OFFSETS[listener];
-  const secureBootstrap = brokerIds.map((id) => `127.0.0.1:${port(id, 'SASL_SSL')}`).join(',');
+  const bootstrapOf = (listener: keyof typeof PORT_OFFSETS) =>
+    brokerIds.map((id) => `127.0.0.1:${port(id, listener)}`).join(',');
+  const secureBootstrap = bootstrapOf('SASL_SSL');
   const clientConfig: SecureCluster['clientConfig'] = (user, mechanism) =>
     join(directory, 'clients', `${user}${mechanism ? `-${mechanism}` : ''}.properties`);
   const connect: SecureCluster['connect'] = async (user, brokerId = 1) =>
@@ -69,6 +73,7 @@ export async function startSecureCluster(
   return {
     ...cluster,
     secureBootstrap,
+    cleartextBootstrap: bootstrapOf('SASL_PLAINTEXT'),
     gatewayFlags: [
       ...['--upstream', secureBootstrap, '--upstream-config', clientConfig('headgate')],
       ...['--set', 'security.protocol=SASL_SSL', ...ADMIN_TOKEN_FLAGS],
