@@ -247,7 +247,11 @@ export type DecisionCause =
   | 'tasks paused'
   /** No decision: Headgate is stopping, and the group's tasks have run until now. */
   | 'coordinator stopped'
-  /** No decision: the history has seen a wait of a rebalance begin, end or change. */
+  /** No decision: an instance has loaded the group, after a restart, a failover or a move of its shard. */
+  | 'coordinator loaded'
+  /** No decision: every member has sent a heartbeat since the load, or is gone. */
+  | 'members heard'
+  /** A wait of a rebalance has begun, ended or changed, and nothing else has happened that is recorded. */
   | 'waits changed'
   // The remaining causes occur only in the entries of classic groups.
   | 'observation started'
@@ -303,6 +307,11 @@ export type JournalDraft = UnwordedEntry & { readonly change?: GroupChange };
 /** Stores the decision history, bounded by age and size. Writing never delays a response. */
 export interface JournalPort {
   write(draft: JournalDraft): void;
+  /**
+   * Receives a heartbeat that has no entry of its own but may have changed what a rebalance waits for.
+   * The draft has the cause `waits changed`, and arrives in order with the group's entries. Never throws.
+   */
+  checkWaits?(draft: JournalDraft): void;
   /** Receives each new report that has end offsets, which writes no entry. Never throws. */
   reported?(groupId: string, member: Member, state: MemberTransientState): void;
 }

@@ -1,5 +1,6 @@
 import type { QualityUpdate } from '../../machines/assignment/record-quality.ts';
 import { explainTarget } from '../../machines/explain/explain-moves.ts';
+import { NO_HOLDS } from '../../machines/handover/holds.ts';
 import type { PendingExplanation } from '../../machines/model/assignment-analysis.ts';
 import { copyEntry } from '../../machines/model/copy.ts';
 import { emptyGroupEntry } from '../../machines/model/empty.ts';
@@ -70,7 +71,8 @@ export class DecisionExecutor {
       if (memberId !== null) this.#publishReport(memberId, before, entry);
     }
     const entry = this.#log.get(groupId);
-    if (because.length > 0 || pendingExplanation !== undefined) {
+    const isExplained = because.length > 0 || pendingExplanation !== undefined;
+    if (isExplained || (cause === 'heartbeat' && mayChangeWaits(memberId, before, entry))) {
       const nowMs = this.#env.clock.nowMs();
       const { lines = because.map(() => NOTE), epochReasons } = decision.facts ?? {};
       const change = {
@@ -84,13 +86,13 @@ export class DecisionExecutor {
       const summary = {
         groupId,
         change,
-        cause,
-        memberId,
+        cause: isExplained ? cause : 'waits changed',
+        memberId: isExplained ? memberId : null,
         because,
         lines,
         report: undefined,
         nowMs,
-      };
+      } as const;
       this.#log.addJournalEntry(
         pendingExplanation === undefined
           ? createJournalEntry(summary)
@@ -169,6 +171,18 @@ export class DecisionExecutor {
       this.#log.whenCommitted(groupId, { send, fail: () => {} });
     else send();
   }
+}
+
+/** Whether a heartbeat has met other holds than the previous one, or has moved its member to the new epoch. */
+function mayChangeWaits(
+  memberId: string | null,
+  before: GroupEntry | undefined,
+  after: GroupEntry | undefined,
+): boolean {
+  if (memberId === null || before === after || after?.group?.state === 'Stable') return false;
+  const holdsIn = (entry: GroupEntry | undefined) =>
+    entry?.transient.members.get(memberId)?.heard?.holds ?? NO_HOLDS;
+  return before?.group !== after?.group || holdsIn(before) !== holdsIn(after);
 }
 
 /** The rebalance metric counts epoch bumps from heartbeats and joins, not leaves or timeouts. */

@@ -20,8 +20,11 @@ export class OrderedJournal {
 
   write(entry: JournalDraft | PendingEntry): void {
     const waiting = this.#waiting.get(entry.groupId);
+    // Each draft has the whole group, so a queued check is superseded, and checks cannot fill the queue.
+    if (isCheck(waiting?.at(-1))) waiting?.pop();
     if (waiting !== undefined && waiting.length < WAITING_MAX) waiting.push(entry);
     else if ('promise' in entry) this.#writeWhenReady(entry);
+    else if (isCheck(entry)) this.#journal.checkWaits?.(entry);
     else this.#journal.write(entry);
   }
 
@@ -44,4 +47,8 @@ export class OrderedJournal {
     this.#waiting.delete(groupId);
     for (const entry of waiting) this.write(entry);
   }
+}
+
+function isCheck(entry: JournalDraft | PendingEntry | undefined): boolean {
+  return entry !== undefined && 'cause' in entry && entry.cause === 'waits changed';
 }

@@ -139,10 +139,11 @@ export class ShardLog {
     if (!this.#openWrite.touched.has(groupId)) this.#openWrite.touched.set(groupId, before);
   }
 
-  /** Writes a journal entry when this tick's write commits, or now if the tick has no write yet. */
+  /** Writes a journal entry when this tick's write commits, or else the group's last pending one, if any. */
   addJournalEntry(entry: JournalDraft | PendingEntry): void {
-    if (this.#openWrite === undefined) this.#journal.write(entry);
-    else this.#openWrite.journal.push(entry);
+    const write = this.#openWrite ?? this.#groups.lastWriteTo(entry.groupId);
+    if (write === undefined) this.#journal.write(entry);
+    else write.journal.push(entry);
   }
 
   /**

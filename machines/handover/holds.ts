@@ -9,7 +9,7 @@ import type { Hold, MemberHoldReason } from '../model/handover.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { isJavaClient } from '../model/presence.ts';
-import { sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
+import { sameTasks, sameTasksByRole, subtractTasks, unionTasks } from '../model/task-list.ts';
 import {
   NO_TASKS,
   NO_TASKS_BY_ROLE,
@@ -17,7 +17,7 @@ import {
   type TaskList,
   type TasksByRole,
 } from '../model/tasks.ts';
-import { isWithin, PROMOTION_MS } from '../model/timing.ts';
+import { hasMissedHeartbeat, isWithin, PROMOTION_MS } from '../model/timing.ts';
 import { frozenAssignment } from '../warmup/intermediate.ts';
 import { latestTasksOf } from './receivers.ts';
 import { roleChangeEndMs } from './role-changes.ts';
@@ -26,7 +26,7 @@ import type { HandoverView, HeartbeatFacts } from './view.ts';
 
 type Rule = (view: HandoverView, member: Member, facts: HeartbeatFacts) => readonly Hold[];
 
-const NO_HOLDS: readonly Hold[] = [];
+export const NO_HOLDS: readonly Hold[] = [];
 
 /** The first rule that finds a hold decides. */
 const RULES: readonly Rule[] = [
@@ -49,6 +49,27 @@ export function holdsOf(
     if (holds.length > 0) return holds;
   }
   return NO_HOLDS;
+}
+
+/**
+ * Returns the holds that a member's latest heartbeat met, which the history records. `holdsOf` is no
+ * substitute: a receiver that is always late can be live at most times, yet silent at each heartbeat of
+ * the holder. The holds lapse with their epoch, and when the member misses a heartbeat.
+ */
+export function metHolds(view: HandoverView, member: Member): readonly Hold[] {
+  const { group, transient, context } = view;
+  const heard = transient.members.get(member.memberId)?.heard;
+  const haveLapsed =
+    heard?.epoch !== group.assignmentEpoch ||
+    isReconciledTo(member, group.assignmentEpoch) ||
+    hasMissedHeartbeat(context.nowMs - heard.atMs, context.settings);
+  return haveLapsed ? NO_HOLDS : heard.holds;
+}
+
+export function sameHolds(a: readonly Hold[], b: readonly Hold[]): boolean {
+  const isSame = ({ reason, memberId, tasks }: Hold, other: Hold | undefined): boolean =>
+    reason === other?.reason && memberId === other.memberId && sameTasks(tasks, other.tasks);
+  return a.length === b.length && a.every((hold, index) => isSame(hold, b[index]));
 }
 
 /** Until the epoch's first heartbeat has derived the plan, no task is known to move. */

@@ -6,6 +6,7 @@
 
 import { isReconciledTo } from '../assignment/reconcile.ts';
 import type { Group } from '../model/group.ts';
+import type { Hold } from '../model/handover.ts';
 import type { Member } from '../model/member.ts';
 import { isClosedByClient, isJavaClient, presenceOf } from '../model/presence.ts';
 import { forEachTask, subtractTasks, taskKey } from '../model/task-list.ts';
@@ -29,6 +30,7 @@ export function recordHeartbeat(
   builder: DecisionBuilder,
   member: Member,
   intervalMs: number,
+  holds: readonly Hold[],
 ): void {
   const { group, transient, context } = builder;
   if (!context.behaviour.usesPlacementRules) return;
@@ -40,7 +42,7 @@ export function recordHeartbeat(
     transient.configured?.subtopologies.some(({ stateful }) => !stateful) === true;
   if (!isNewcomer && group.drainMarks.size === 0 && isReconciledTo(member, epoch)) return;
   builder.updateMemberTransient(member.memberId, {
-    heard: { epoch, atMs: context.nowMs, intervalMs, isNewcomer },
+    heard: { epoch, atMs: context.nowMs, intervalMs, isNewcomer, holds },
   });
 }
 

@@ -2,7 +2,7 @@ import type { Delay } from '../assignment/assignment-run.ts';
 import { isReconciledTo, reconcile } from '../assignment/reconcile.ts';
 import { solicitPush } from '../description/solicit.ts';
 import { explainReconciliation } from '../explain/explain-reconciliation.ts';
-import { holdsOf } from '../handover/holds.ts';
+import { holdsOf, metHolds, NO_HOLDS, sameHolds } from '../handover/holds.ts';
 import { permittedTasks, repeatPlan } from '../handover/permitted-tasks.ts';
 import { latestTasksOf, recordHeartbeat } from '../handover/receivers.ts';
 import { changesRole, trackRoleChange } from '../handover/role-changes.ts';
@@ -10,6 +10,7 @@ import { isEpochUnconfirmed } from '../membership/epoch.ts';
 import { ownedTasks } from '../membership/owned.ts';
 import { rebalanceTimerEffect } from '../membership/rebalance-timer.ts';
 import { resumeStaticMember } from '../membership/static-member.ts';
+import type { Hold } from '../model/handover.ts';
 import { JOIN_EPOCH } from '../model/ids.ts';
 import type { Member } from '../model/member.ts';
 import { sameTasksByRole } from '../model/task-list.ts';
@@ -54,6 +55,8 @@ export type AcceptedHeartbeat = Omit<DeferredHeartbeat, 'run'> & {
   readonly resumed: boolean;
 };
 
+type Reconciled = { readonly after: Member; readonly holds: readonly Hold[] };
+
 /**
  * Completes a heartbeat, either immediately or after it has waited for an assignor run. Reconciles
  * the member, restarts its session timer and builds the response.
@@ -72,7 +75,7 @@ export function concludeHeartbeat(
   const before = heartbeat.resumed ? resumeStaticMember(stored) : stored;
   const owned = ownedTasks(request);
   if (owned !== undefined) trackRoleChange(builder, before, owned);
-  const after = reconcileMember(builder, before, owned, heartbeat);
+  const { after, holds } = reconcileMember(builder, before, owned, heartbeat);
   builder.addEffect(sessionTimerEffect(after, context.settings));
   recordAcceptance(builder, memberId);
 
@@ -118,7 +121,7 @@ export function concludeHeartbeat(
   if (opensTasks && context.behaviour.usesPlacementRules) recordTaskChange(builder, before, after);
   if (bumpsEndpointEpoch && storesEndpointEpoch) builder.updateTransient({ endpointEpoch });
   recordResponse(builder, memberId, { acknowledged, onShortInterval });
-  recordHeartbeat(builder, after, intervalMs);
+  recordHeartbeat(builder, after, intervalMs, holds);
   requestInternalTopics(builder, builder.transient.configured?.missingInternalTopics, client);
   return heartbeatResponse({
     member: after,
@@ -224,16 +227,20 @@ function mediumIntervalMs(
     : Number.POSITIVE_INFINITY;
 }
 
-/** Reconciles the member. If it changed, writes its record and updates its rebalance timer. */
+/**
+ * Reconciles the member. If it changed, writes its record and updates its rebalance timer. Otherwise
+ * also returns the holds that it met.
+ */
 function reconcileMember(
   builder: DecisionBuilder,
   before: Member,
   owned: TasksByRole | undefined,
   { request, client }: AcceptedHeartbeat,
-): Member {
+): Reconciled {
   const { group, context } = builder;
   // Fast path: in a stable group, the member has nothing to reconcile.
-  if (isReconciledTo(before, group.assignmentEpoch) && isIntermediateKnown(builder)) return before;
+  if (isReconciledTo(before, group.assignmentEpoch) && isIntermediateKnown(builder))
+    return { after: before, holds: NO_HOLDS };
   const { toleratesLateRequests } = context.behaviour;
   const isUnconfirmed = toleratesLateRequests && isEpochUnconfirmed(before, request.memberEpoch);
   // Such a heartbeat changes nothing, so it must not freeze the plan of a new epoch either.
@@ -242,7 +249,7 @@ function reconcileMember(
   const isJoin = request.memberEpoch === JOIN_EPOCH;
   const holds = holdsOf(builder, before, { slice, owned, isUnconfirmed, isJavaClient, isJoin });
   const target = permittedTasks(group, before, slice, holds);
-  if (target === undefined) return before;
+  if (target === undefined) return unchanged(builder, before, holds);
   const {
     member: after,
     waitingFor,
@@ -254,7 +261,7 @@ function reconcileMember(
     owned,
     holders: group.holders,
   });
-  if (after === before) return before;
+  if (after === before) return unchanged(builder, before, holds);
   const { memberId, memberEpoch } = after;
   explainReconciliation(builder, before, after, waitingFor);
   builder.write({
@@ -269,7 +276,12 @@ function reconcileMember(
     builder.explain(`All members are reconciled at epoch ${memberEpoch}`);
   const timerEffect = rebalanceTimerEffect(after, actions);
   if (timerEffect !== undefined) builder.addEffect(timerEffect);
-  return after;
+  return { after, holds: NO_HOLDS };
+}
+
+function unchanged(builder: DecisionBuilder, member: Member, holds: readonly Hold[]): Reconciled {
+  const earlier = metHolds(builder, member);
+  return { after: member, holds: sameHolds(earlier, holds) ? earlier : holds };
 }
 
 /**

@@ -8,6 +8,7 @@ import type { QualityMetrics } from './assignment-analysis.ts';
 import type { AssignorFallback } from './assignors.ts';
 import type { ChangelogQuery, ChangelogSizes } from './changelog-sizes.ts';
 import type { Group } from './group.ts';
+import type { Hold } from './handover.ts';
 import type { ClassicOffer } from './migration.ts';
 import type { MovementIndex } from './movement-index.ts';
 import type { GroupPatterns, PatternSearch } from './patterns.ts';
@@ -30,6 +31,11 @@ export type RecordedHeartbeat = {
    * and a new target assignment was due. Always false if the topology has no stateless subtopology.
    */
   readonly isNewcomer: boolean;
+  /**
+   * The holds because of which the heartbeat left the member unchanged. The list stays the same object
+   * while heartbeats meet the same holds. Only explanations read it, through `metHolds`.
+   */
+  readonly holds: readonly Hold[];
 };
 
 /** Member state that is not persisted and is reset when the group is loaded. */

@@ -2,7 +2,7 @@
 
 import { describeHold } from '../../machines/handover/describe-hold.ts';
 import { findHandovers } from '../../machines/handover/handovers.ts';
-import { holdsOf } from '../../machines/handover/holds.ts';
+import { holdsOf, type metHolds } from '../../machines/handover/holds.ts';
 import { stagedHolds } from '../../machines/handover/staged-holds.ts';
 import type { HandoverView } from '../../machines/handover/view.ts';
 import type { Hold, HoldReason } from '../../machines/model/handover.ts';
@@ -30,10 +30,13 @@ export function holdView(hold: Hold, names: Pick<MemberNames, 'nameOf'>): HoldVi
 }
 
 /** Returns the holds of each member that has some, by member id. */
-export function* findHolds(view: HandoverView): Work<ReadonlyMap<string, readonly Hold[]>> {
+export function* findHolds(
+  view: HandoverView,
+  holdsFor: typeof metHolds = holdsOf,
+): Work<ReadonlyMap<string, readonly Hold[]>> {
   const byMember = new Map<string, readonly Hold[]>();
   for (const member of view.group.members.values()) {
-    const holds = holdsOf(view, member);
+    const holds = holdsFor(view, member);
     if (holds.length > 0) byMember.set(member.memberId, holds);
     yield;
   }

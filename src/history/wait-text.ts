@@ -75,6 +75,8 @@ export function waitText(wait: Wait): string {
     case 'unheard':
     case 'ownerGone':
       return `${tasksAre} waiting for ${WARMUP_OBSTACLES[reason]}`;
+    case 'epochUnconfirmed':
+      return `waiting for ${who} to confirm ${isOne ? 'its epoch' : 'their epochs'}`;
     case 'transactionOpen':
       return held(cause ?? '');
     default:

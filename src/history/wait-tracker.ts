@@ -1,14 +1,15 @@
 /**
  * Records in the journal what each rebalance waits for. Most waits change with a decision, whose entry
- * then carries them. Others change without one: a hold begins when a receiver misses a heartbeat. A poll
- * of the groups that are rebalancing finds those, so a heartbeat never runs this code.
+ * then carries them. A heartbeat that only meets a hold or reaches the new epoch has no entry, so it gets
+ * one if it changes the waits. Other waits change with time alone, as when a member falls silent. A poll
+ * of the groups that are rebalancing finds those. It predicts no hold: it reads those that heartbeats met.
  *
  * Finding the waits takes time in proportion to the group. For each of a large group's decisions that
  * would be quadratic, so such a group is only *sampled*, by the poll and in time slices.
  */
 
 import type { GroupView } from '../../actors/group-coordinator.ts';
-import type { Clock, GroupChange, Log, UnwordedEntry } from '../../actors/ports.ts';
+import type { Clock, GroupChange, JournalDraft, Log, UnwordedEntry } from '../../actors/ports.ts';
 import type { EventOf, Wait } from '../../machines/explain/events.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
 import type { Group, GroupState } from '../../machines/model/group.ts';
@@ -21,8 +22,8 @@ const EXACT_TASKS_MAX = 512;
 /** A large group is sampled once a second, or as often as this many milliseconds per task or member allow. */
 const SAMPLE_INTERVAL_MS = 1_000;
 const SAMPLE_MS_PER_ITEM = 0.2;
-/** After this many changes without a decision, the group is sampled, so that it cannot fill the journal. */
-const POLLED_CHANGES_MAX = 20;
+/** After this many entries of its own in a row, the tracker samples the group, so that it cannot fill the journal. */
+const OWN_ENTRIES_MAX = 20;
 const FAILURE = 'Failed to find the waits of a rebalance';
 
 export type WaitSource = {
@@ -43,9 +44,12 @@ type Tracked = {
   names: MemberNames;
   /** The JSON of each wait in the latest event. */
   recorded?: readonly string[];
+  /** Whether one of those waits names the members whose next heartbeat it awaits. */
+  awaitsHeartbeat?: boolean;
   isSampled?: boolean;
   isLarge?: boolean;
-  polledChanges: number;
+  /** The entries that the tracker has written since the latest decision's. */
+  ownEntries: number;
   nextPollAtMs: number;
 };
 
@@ -77,22 +81,29 @@ export class WaitTracker {
     const decision = { atMs, groupEpoch, assignmentEpoch, state };
     const known = this.#groups.get(groupId);
     const isNewState = known?.decision.state !== state || known.isLarge !== isLarge(group);
-    const tracked: Tracked = known ?? { decision, names, polledChanges: 0, nextPollAtMs: 0 };
-    if (isNewState || tracked.polledChanges >= POLLED_CHANGES_MAX) tracked.nextPollAtMs = 0;
+    const tracked: Tracked = known ?? { decision, names, ownEntries: 0, nextPollAtMs: 0 };
+    if (isNewState || isRestless(tracked)) tracked.nextPollAtMs = 0;
     tracked.decision = decision;
     tracked.isLarge = isLarge(group);
-    tracked.polledChanges = 0;
+    tracked.ownEntries = 0;
     this.#groups.set(groupId, tracked);
     this.#schedulePoll();
     if (isLarge(group)) return isNewState ? update(tracked, [], true) : undefined;
-    let waits: readonly Wait[] = [];
-    try {
-      waits = runToCompletion(this.#source.find({ group, transient }, names, atMs));
-    } catch (err) {
-      // The entry must keep its other events, from which past assignments are reconstructed.
-      this.#log.warn({ err, groupId }, FAILURE);
-    }
-    return update(tracked, waits, false);
+    return update(tracked, this.#find({ group, transient }, names, atMs), false);
+  }
+
+  /** Writes an entry for a heartbeat that has none, if the heartbeat has changed the waits. */
+  check({ groupId, atMs, change }: JournalDraft): void {
+    const tracked = this.#groups.get(groupId);
+    const { after: group, transientAfter: transient } = change ?? {};
+    if (tracked === undefined || group === undefined || transient === undefined) return;
+    if (isLarge(group) || isRestless(tracked) || !isSamePlan(group, tracked.decision)) return;
+    // A member that only reaches the new epoch can end no other wait, and the poll finds who is left.
+    if (change?.before !== group && !tracked.awaitsHeartbeat) return;
+    // A new object tells a poll in progress that its view is out of date.
+    tracked.decision = { ...tracked.decision };
+    const waits = this.#find({ group, transient }, tracked.names, atMs);
+    this.#writeChange(groupId, tracked, atMs, update(tracked, waits, false));
   }
 
   /** Stops following a group whose rebalance has ended, or that this instance no longer coordinates. */
@@ -105,6 +116,16 @@ export class WaitTracker {
     this.#isClosed = true;
     this.#groups.clear();
     this.#cancelPoll?.();
+  }
+
+  #find(state: Pick<GroupView, 'group' | 'transient'>, names: MemberNames, atMs: number): Wait[] {
+    try {
+      return runToCompletion(this.#source.find(state, names, atMs));
+    } catch (err) {
+      // An entry must keep its other events, from which past assignments are reconstructed.
+      this.#log.warn({ err, groupId: state.group.groupId }, FAILURE);
+      return [];
+    }
   }
 
   #schedulePoll(): void {
@@ -144,15 +165,23 @@ export class WaitTracker {
       : tracked.decision !== decision;
     if (isOvertaken || this.#groups.get(groupId) !== tracked) return;
     const atMs = clock.nowMs();
-    const isRestless = tracked.polledChanges >= POLLED_CHANGES_MAX;
     const pauseMs = Math.max(
       isLarge(group) ? sampleIntervalMs(group) : 0,
-      isRestless ? (atMs - decision.atMs) / 10 : 0,
+      isRestless(tracked) ? (atMs - decision.atMs) / 10 : 0,
     );
     tracked.nextPollAtMs = clock.monotonicMs() + pauseMs;
-    const event = update(tracked, waits, isLarge(group) || isRestless);
+    const event = update(tracked, waits, isLarge(group) || isRestless(tracked));
+    this.#writeChange(groupId, tracked, atMs, event);
+  }
+
+  #writeChange(
+    groupId: string,
+    tracked: Tracked,
+    atMs: number,
+    event: EventOf<'waitsChanged'> | undefined,
+  ): void {
     if (event === undefined) return;
-    tracked.polledChanges++;
+    tracked.ownEntries++;
     const { groupEpoch, assignmentEpoch, state } = tracked.decision;
     const header = { groupId, atMs, groupEpoch, assignmentEpoch, state, memberId: null };
     this.#write({ ...header, cause: 'waits changed', because: [], lines: [], events: [event] });
@@ -170,6 +199,7 @@ function update(
   const texts = waits.map((wait) => JSON.stringify(wait));
   if (texts.join() === recorded.join() && isSampled === wasSampled) return undefined;
   tracked.recorded = texts;
+  tracked.awaitsHeartbeat = waits.some(({ reason }) => reason === 'heartbeat');
   tracked.isSampled = isSampled;
   // A sample repeats every wait, because a large group's previous one can be thousands of entries away.
   if (isSampled) return { type: 'waitsChanged', waits, isSampled };
@@ -186,6 +216,10 @@ function waitOfState(state: GroupState): Wait {
 /** A target's entry, and those behind it, are written only after the target has been analysed. */
 function isSamePlan(group: Group, { assignmentEpoch, state }: Header): boolean {
   return group.assignmentEpoch === assignmentEpoch && group.state === state;
+}
+
+function isRestless({ ownEntries }: Tracked): boolean {
+  return ownEntries >= OWN_ENTRIES_MAX;
 }
 
 function isLarge({ members, targetTaskCount }: Group): boolean {

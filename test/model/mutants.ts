@@ -69,6 +69,7 @@ const trustingHeartbeat: Decisions['heartbeat'] = (entry, request, ...rest) => {
     atMs: Number.POSITIVE_INFINITY,
     intervalMs: 0,
     isNewcomer: false,
+    holds: [],
   };
   let { members } = entry.transient;
   for (const [memberId, member] of entry.transient.members) {

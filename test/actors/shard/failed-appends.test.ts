@@ -49,6 +49,23 @@ describe('ShardActor with failed appends', () => {
     expect([retry.error, retry.memberEpoch]).to.deep.equal(['NONE', 3]);
   });
 
+  it('passes a held heartbeat to the journal only after the writes that it has seen', async () => {
+    const { harness, log, revoke } = await startHandover({ shortIntervalMembersMax: 2 });
+    await harness.clock.advance(4_000);
+    const { length } = harness.drafts;
+    harness.onCheck = (draft) => harness.drafts.push(draft);
+    log.hold();
+    const responses = [harness.router.heartbeat(joinHeartbeat('g', 'C'), someClient)];
+    await harness.clock.settle();
+    responses.push(harness.router.heartbeat(revoke, someClient));
+    await harness.clock.settle();
+    expect(harness.drafts).to.have.length(length);
+    log.release();
+    await harness.settle(Promise.all(responses));
+    const causes = harness.drafts.slice(length).map(({ cause }) => cause);
+    expect([causes[0], causes.at(-1)]).to.deep.equal(['join', 'waits changed']);
+  });
+
   it('frees the short-interval slot that a rolled-back heartbeat took (RSP-8)', async () => {
     const { harness, log, revoke } = await startHandover({ shortIntervalMembersMax: 2 });
     log.failAppend(log.appendCount + 1);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { JournalEntry } from '../../../actors/ports.ts';
+import type { JournalDraft, JournalEntry } from '../../../actors/ports.ts';
 import { OrderedJournal } from '../../../actors/shard/ordered-journal.ts';
 import { RecordingLogger } from '../../support/recording-logger.ts';
 
@@ -48,7 +48,8 @@ describe('OrderedJournal', () => {
     log = new RecordingLogger();
     const write = ({ groupId, because }: JournalEntry) =>
       void written.push(`${groupId} ${because[0]}`);
-    journal = new OrderedJournal({ journal: { write }, log });
+    const checkWaits = ({ atMs }: JournalDraft) => void written.push(`check ${atMs}`);
+    journal = new OrderedJournal({ journal: { write, checkWaits }, log });
   });
 
   it('queues entries behind a pending entry of the same group only', async () => {
@@ -74,6 +75,17 @@ describe('OrderedJournal', () => {
     await failing.fail();
     expect(written).to.deep.equal(['g 2']);
     expect(log.lines.map(({ text }) => text)).to.deep.equal(['Failed to explain task movements']);
+  });
+
+  it('queues only the latest check of the waits, so that checks displace no entry', async () => {
+    const slow = pendingEntry('g', 'slow');
+    journal.write(slow.entry);
+    for (let atMs = 1; atMs <= 2_000; atMs++) {
+      if (atMs === 1_500) journal.write(entry('g', 'step'));
+      journal.write({ ...entry('g', ''), cause: 'waits changed', atMs });
+    }
+    await slow.finish();
+    expect(written).to.deep.equal(['g slow', 'g step', 'check 2000']);
   });
 
   it('queues at most 1,000 entries and writes the rest immediately', async () => {

@@ -221,6 +221,8 @@ export class Harness {
   settings: GroupSettings;
   /** Receives the reports that the shards pass to the journal. */
   onReport: JournalPort['reported'];
+  /** Receives the heartbeats without an entry that the shards pass to the journal. */
+  onCheck: JournalPort['checkWaits'];
 
   constructor(options: HarnessOptions) {
     this.clock = options.clock ?? new ManualClock();
@@ -263,6 +265,7 @@ export class Harness {
           this.drafts.push(draft);
           this.journal.push(wordEntry(draft));
         },
+        checkWaits: (draft) => this.onCheck?.(draft),
         reported: (...report) => this.onReport?.(...report),
       },
       watcher,

@@ -1,6 +1,7 @@
 /** Finds the waits of a rebalance for the journal, in the findings that the live diagnosis shows. */
 
 import type { GroupView } from '../../../../actors/group-coordinator.ts';
+import { metHolds } from '../../../../machines/handover/holds.ts';
 import type { WaitSource } from '../../../history/wait-tracker.ts';
 import { type AdminDependencies, shardFor } from '../../dependencies.ts';
 import type { Context } from './finding.ts';
@@ -46,7 +47,7 @@ export function waitSource(dependencies: Dependencies): WaitSource {
       };
       const drafts = [
         assignmentFinding(context),
-        ...(yield* memberFindings(context)),
+        ...(yield* memberFindings(context, metHolds)),
         yield* warmupFinding(context),
         ...placementFindings(context),
       ];

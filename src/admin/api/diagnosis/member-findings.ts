@@ -2,7 +2,7 @@
 
 import { predecessorKey, rebalanceKey, sessionKey } from '../../../../actors/shard/shard-timers.ts';
 import type { Wait as RecordedWait } from '../../../../machines/explain/events.ts';
-import { sliceOf } from '../../../../machines/handover/holds.ts';
+import { type metHolds, sliceOf } from '../../../../machines/handover/holds.ts';
 import { findLateWriteRisk } from '../../../../machines/membership/late-writes.ts';
 import type { Hold } from '../../../../machines/model/handover.ts';
 import { byCodeUnits } from '../../../../machines/model/ids.ts';
@@ -53,7 +53,11 @@ type Wait = {
   readonly remainingMs: number;
 };
 
-export function* memberFindings(context: Context): Work<readonly (Draft | undefined)[]> {
+/** @param holdsFor The default is the holds that each member's next heartbeat would meet now. */
+export function* memberFindings(
+  context: Context,
+  holdsFor?: typeof metHolds,
+): Work<readonly (Draft | undefined)[]> {
   const { group, transient } = context;
   const waits: Wait[] = [];
   const behind: Member[] = [];
@@ -67,7 +71,7 @@ export function* memberFindings(context: Context): Work<readonly (Draft | undefi
   }
   waits.sort((a, b) => a.remainingMs - b.remainingMs);
   behind.sort((a, b) => byCodeUnits(a.memberId, b.memberId));
-  const holds = yield* findHolds({ group, transient, context });
+  const holds = yield* findHolds({ group, transient, context }, holdsFor);
   // Another finding says more about a member that is silent or away.
   const absent = new Set(
     waits.flatMap(({ reason, member }) => (reason === 'revoking' ? [] : member.memberId)),
