@@ -107,6 +107,10 @@ export class HistoryRecorder implements JournalPort {
     this.#waits = new WaitTracker(source, (entry) => this.write(entry), this.#dependencies.log);
   }
 
+  checkWaits(draft: JournalDraft): void {
+    this.#waits?.check(draft);
+  }
+
   close(): void {
     this.#waits?.close();
     this.#cancelPoll?.();

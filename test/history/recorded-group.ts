@@ -83,6 +83,7 @@ export class RecordedGroup {
     const { settings, behaviour } = routerOptions;
     const topicCreator = { failures: () => undefined };
     const parts = { clock, topics, settings, behaviour, topicCreator };
+    this.harness.onCheck = (draft) => this.harness.drafts.push(draft);
     this.recorder.followWaits(waitSource({ ...parts, coordinator: router, shards: shards.all }));
   }
 
@@ -126,7 +127,10 @@ export class RecordedGroup {
     const isAskedForLists =
       report === 'silent' && response.error === 'COORDINATOR_LOAD_IN_PROGRESS';
     member.receive(isAskedForLists ? await heartbeat('repeated') : response);
-    for (const draft of this.harness.drafts.splice(0)) this.recorder.write(draft);
+    for (const draft of this.harness.drafts.splice(0)) {
+      if (draft.cause === 'waits changed') this.recorder.checkWaits(draft);
+      else this.recorder.write(draft);
+    }
   }
 
   /** Lets every member send one heartbeat per second. */

@@ -5,6 +5,7 @@ import { machineEvents } from '../../src/history/machine-events.ts';
 import { stepWaits, waitSentences, withWaits } from '../../src/history/step-waits.ts';
 import { packEntry, wordEntry } from '../../src/store/journal/packed-entries.ts';
 import { overviewOf } from '../admin/api/api-fixture.ts';
+import { SeededRandom } from '../support/seeded-random.ts';
 import { RecordedGroup } from './recorded-group.ts';
 
 const UNKNOWN = 'The waits are unknown: entries are missing, or an earlier release wrote them.';
@@ -93,6 +94,81 @@ describe('the waits of a rebalance', () => {
     await group.run(6);
     expect(latest(group)).to.deep.equal(['Nothing waits any more.']);
   });
+
+  it('name the hold that each heartbeat meets, although a late receiver is live in between', async () => {
+    const group = await stable(1);
+    await group.join(2);
+    const { clock } = group.harness;
+    const held =
+      '3 tasks are held, because orders-2-t1 is to receive a task, but is busy or silent.';
+    await group.send(2, {});
+    await clock.advance(3_000);
+    expect(latest(group)?.[0]).to.equal(
+      'Waiting for the next heartbeat of orders-1-t1 to deliver the assignment.',
+    );
+    await group.send(1, {});
+    expect(latest(group)?.[0]).to.equal(held);
+    const { length } = group.entries;
+    for (let round = 0; round < 5; round++) {
+      await group.send(2, {});
+      await clock.advance(3_000);
+      await group.send(1, {});
+    }
+    expect(group.entries).to.have.length(length);
+    await group.send(2, {});
+    await group.send(1, {});
+    expect(latest(group)?.[0]).to.equal('Waiting for orders-1-t1 to revoke 3 tasks.');
+  });
+
+  it('drop the hold of a member that falls silent, until its next heartbeat meets it again', async () => {
+    const group = await stable(1);
+    await group.join(2);
+    await group.harness.clock.advance(3_000);
+    await group.send(1, {});
+    const held = latest(group);
+    for (let round = 0; round < 4; round++) {
+      await group.send(2, {});
+      await group.harness.clock.advance(3_000);
+    }
+    expect(latest(group)?.[0]).to.match(/^orders-1-t1 has missed a heartbeat/);
+    expect(latest(group)?.join()).not.to.contain('held');
+    await group.send(1, {});
+    expect(latest(group)?.[0]).to.equal(held?.[0]);
+  });
+
+  it('name a heartbeat that was sent before the member knew its epoch', async () => {
+    const group = await stable(1);
+    await group.join(2);
+    await group.run(4);
+    const member = group.live?.members.get(group.members.get(1)?.memberId ?? '');
+    await group.stop(2);
+    await group.harness.clock.advance(2_000);
+    await group.send(1, { memberEpoch: member?.previousMemberEpoch ?? 0 }, 'repeated');
+    expect(latest(group)).to.deep.equal(['Waiting for orders-1-t1 to confirm its epoch.']);
+  });
+
+  for (const seed of [1, 2, 3, 4, 5])
+    it(`never await the next heartbeat of a member beyond it (seed ${seed})`, async () => {
+      const random = new SeededRandom(seed);
+      const group = await stable(3, 2);
+      let steps = 0;
+      for (let round = 0; round < 600; round++) {
+        const numbers = [...group.members.keys()];
+        const n = numbers[random.below(numbers.length)] as number;
+        if (round % 100 === 0) await group.join(4 + round / 100);
+        else if (round % 100 === 50) await group.stop(n);
+        else {
+          const awaited = new RegExp(`next heartbeat of [^.]*orders-${n}\\b`);
+          const { length } = group.entries;
+          const isAwaited = awaited.test(latest(group)?.join() ?? '');
+          await group.send(n, group.members.get(n)?.offsetReport(0) ?? {});
+          if (isAwaited) expect(group.entries.length, `round ${round}`).to.be.above(length);
+          steps += Number(isAwaited);
+        }
+        await group.harness.clock.advance(random.below(1_500));
+      }
+      expect(steps).to.be.above(5);
+    });
 
   it('name a warm-up, whose heartbeats and progress write nothing', async () => {
     const group = await stable(1, 2);
