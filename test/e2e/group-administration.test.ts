@@ -420,6 +420,22 @@ describe('group administration through a gateway', () => {
     await expectRefusal(server, 'b-v2', 'it may belong to group "b"');
   });
 
+  it('judges a group that rebalances by its committed offsets', async () => {
+    await server.stopped('r', changelogs('r-s-changelog'));
+    for (const [groupId, topic] of [
+      ['unrelated', 'in'],
+      ['rebalancing', 'r-s-changelog'],
+    ] as const) {
+      await server.client.commitOffsets(groupId, [{ topic, partition: 0, offset: 7n }]);
+      cluster.group(groupId).setMember({ memberId: 'm' });
+    }
+    await expectRefusal(server, 'r', 'group "rebalancing" reads it');
+    cluster.groups.delete('rebalancing');
+    expect(await server.run('delete-internal-topics r --execute'), io.errors).to.equal(0);
+    expect(await server.topics()).not.to.include('r-s-changelog');
+    cluster.groups.delete('unrelated');
+  });
+
   it('skips only the unknown subscriptions of a group that the user names', async () => {
     await server.stopped('s-v2', changelogs('s-v2-s-changelog'));
     const skipping = 's-v2 --skip-subscriptions busy';

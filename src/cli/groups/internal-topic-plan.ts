@@ -161,13 +161,16 @@ async function objectionOf(
     described !== undefined && described.members.length > 0
       ? { topics: [] }
       : await client.subscriptions(groupId, isStreams ? 'classic' : groupType);
-  if (subscribed === undefined && !own.skipSubscriptions?.includes(groupId))
+  // A share group has no committed offsets.
+  const committed =
+    groupType.toLowerCase() === 'share'
+      ? new Set<string>()
+      : await committedTopics(client, groupId);
+  // The offsets of a group that rebalances show what it reads. On a large cluster, some group always does.
+  if (subscribed === undefined && committed.size === 0 && !own.skipSubscriptions?.includes(groupId))
     throw new CommandError(
       `The subscriptions of ${name} are unknown while it rebalances. Try again, or name it with --skip-subscriptions if you know that it reads none of the topics.`,
     );
-  // A share group has no committed offsets.
-  const committed =
-    groupType.toLowerCase() === 'share' ? [] : await committedTopics(client, groupId);
   const reads = new Set([
     ...(subscribed ?? []),
     ...committed,

@@ -176,7 +176,7 @@ async function runTool(
   if (code !== 0 || /^Error/im.test(output)) throw new Error(`${tool} has failed: ${output}`);
 }
 
-/** The deletion asks for another attempt while the classic group of any other life rebalances. */
+/** The deletion asks for another attempt while another life's classic group rebalances before its first commit. */
 async function tryReset(app: RoundApplication): Promise<boolean> {
   try {
     await resetApplication(app);
