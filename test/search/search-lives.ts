@@ -16,7 +16,7 @@ import { type Finding, judgeLife, signatureOf, type Verdict } from './lives/verd
 import type { SearchLimits, Tally } from './tally.ts';
 
 /** The applications mostly wait. More lives than these would starve each other on two cores. */
-const SHARED_LIVES = 12;
+const SHARED_LIVES = 9;
 const BATCH_SIZE = 4;
 const RUNS_OF_A_FAILURE = 3;
 /** JVMs that start all at once starve the brokers, and their first requests time out. */
