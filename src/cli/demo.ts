@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout } from 'node:timers/promises';
 import { taskKey } from '../../machines/model/task-list.ts';
 import { AdminClient } from '../client/admin.ts';
 import { ClientConnection } from '../client/connection.ts';
@@ -13,7 +13,7 @@ import { heartbeatOrRejoin } from './demo/heartbeat-or-rejoin.ts';
 import { ReplayClock } from './demo/replay-clock.ts';
 import { SANDBOX_BOUNDS, Sandbox } from './demo/sandbox.ts';
 import { SANDBOX_GROUP } from './demo/sandbox-api.ts';
-import { TICK_MS } from './demo/simulated-instance.ts';
+import { POLL_MS, type Sleep, TICK_MS } from './demo/simulated-instance.ts';
 import { type Application, SimulatedRecords } from './demo/simulated-records.ts';
 import {
   STATEFUL_APPLICATION,
@@ -96,8 +96,10 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
   if (keep) io.tolerateLostOutput?.();
   const { config } = resolveConfig({ flags: SETTINGS });
   const { log, flush } = io.createLogger(config.log, io);
-  const sandbox = new Sandbox(SANDBOX_GROUP, 'readings');
-  const comparison = new Sandbox(COMPARISON_GROUP, 'stock-levels');
+  const end = new AbortController();
+  const sleep: Sleep = (delayMs) => pause(delayMs, end.signal, io);
+  const sandbox = new Sandbox(SANDBOX_GROUP, 'readings', sleep);
+  const comparison = new Sandbox(COMPARISON_GROUP, 'stock-levels', sleep);
   const sandboxes = [sandbox, comparison];
   const inputs = sandboxes.map(({ input }) => input);
   const records = new SimulatedRecords([APPLICATION, STATEFUL_APPLICATION, ...inputs]);
@@ -131,7 +133,7 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
         describeTopology(connection, { groupId: GROUP, memberId }, PIPELINES);
       await describe('gamma');
       const stateful = await withAdmin(address, (admin) =>
-        StatefulGroup.start(admin, { address, adminAddress }),
+        StatefulGroup.start(admin, { address, adminAddress }, sleep),
       );
       clients.push(stateful);
       for (const group of sandboxes)
@@ -146,6 +148,7 @@ export async function demo({ keep }: DemoFlags, io: CommandIo): Promise<void> {
         io,
       );
     } finally {
+      end.abort();
       for (const group of sandboxes) await group.close();
       for (const client of clients) client.close();
     }
@@ -191,7 +194,7 @@ async function listRebalances(adminAddress: HostPort, count: number): Promise<st
     const completed = rebalances.filter(({ outcome }) => outcome === 'completed');
     if (completed.length >= count || poll === JOURNAL_POLLS_MAX)
       return formatRebalances(rebalances);
-    await sleep(JOURNAL_POLL_MS);
+    await setTimeout(JOURNAL_POLL_MS);
   }
 }
 
@@ -209,14 +212,21 @@ async function keepAlive(
       if (member.assigned !== member.owned) member.applyAssignment();
     }
     const steps = [await stateful.tick(), (await stops.next()).value];
-    for (const group of sandboxes) await group.tick();
+    for (const group of sandboxes) group.tick();
     records.tick({
       [GROUP]: members.flatMap(activeTaskIds),
       [STATEFUL_GROUP]: stateful.runningTasks,
       ...Object.fromEntries(sandboxes.map(({ groupId, runningTasks }) => [groupId, runningTasks])),
     });
     for (const step of steps) if (step !== undefined) io.out(`${step}\n`);
-    await pause(TICK_MS, signal, io);
+    let isTickDue = false;
+    void pause(TICK_MS, signal, io).then(() => {
+      isTickDue = true;
+    });
+    while (!isTickDue) {
+      for (const group of [stateful, ...sandboxes]) await group.poll();
+      await pause(POLL_MS, signal, io);
+    }
   }
 }
 

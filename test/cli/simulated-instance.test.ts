@@ -1,7 +1,9 @@
 import { expect } from 'chai';
-import { SimulatedInstance } from '../../src/cli/demo/simulated-instance.ts';
+import { SimulatedInstance, TICK_MS } from '../../src/cli/demo/simulated-instance.ts';
 import type { ClientConnection } from '../../src/client/connection.ts';
 import type { MemberTasks, OffsetReport } from '../../src/client/member.ts';
+import { sleep } from '../../src/lib/clock.ts';
+import { ManualClock } from '../support/manual-clock.ts';
 
 const TASK = [{ subtopologyId: '0', partitions: [0] }];
 const OTHER_TASK = [{ subtopologyId: '0', partitions: [1] }];
@@ -14,10 +16,16 @@ describe('SimulatedInstance', () => {
   let reported: Record<keyof OffsetReport, Record<number, bigint | undefined>>;
   let isDescriptionRequired: boolean;
   let describedBy: string[];
+  let clock: ManualClock;
+  let heartbeatIntervalMs: number;
+  let heartbeatsAtMs: number[];
 
   function start(...startedTasks: string[]): void {
     isDescriptionRequired = false;
     describedBy = [];
+    clock = new ManualClock(0);
+    heartbeatIntervalMs = TICK_MS;
+    heartbeatsAtMs = [];
     reported = { taskOffsets: {}, taskEndOffsets: {} };
     const request = async (api: string, report: OffsetReport & { memberId: string }) => {
       if (api === 'StreamsGroupTopologyDescriptionUpdate') {
@@ -25,34 +33,64 @@ describe('SimulatedInstance', () => {
         isDescriptionRequired = false;
         return { errorCode: 0 };
       }
+      heartbeatsAtMs.push(clock.nowMs());
       for (const list of ['taskOffsets', 'taskEndOffsets'] as const) {
         const entries = report[list]?.map(({ partition, offset }) => [partition, offset]);
         if (entries) reported[list] = Object.fromEntries(entries);
       }
       const tasks = assignment ?? { activeTasks: null };
       assignment = undefined;
-      const pace = { taskOffsetIntervalMs: 500, acceptableRecoveryLag: 10_000n };
+      const pace = {
+        heartbeatIntervalMs,
+        taskOffsetIntervalMs: 500,
+        acceptableRecoveryLag: 10_000n,
+      };
       const asked = { topologyDescriptionRequired: isDescriptionRequired };
       return { errorCode: 0, memberEpoch: 1, ...pace, ...tasks, ...asked };
     };
     const subtopology = { subtopologyId: '0', stateChangelogTopics: [{ name: 'changelog' }] };
-    instance = new SimulatedInstance({ request } as unknown as ClientConnection, 'a', {
-      groupId: 'g',
-      topology: { epoch: 0, subtopologies: [subtopology] },
-      pipelines: [{ from: 'input', processors: {} }],
-      threads: 1,
-      startedTasks: new Set(startedTasks),
-    });
+    instance = new SimulatedInstance(
+      { request } as unknown as ClientConnection,
+      'a',
+      {
+        groupId: 'g',
+        topology: { epoch: 0, subtopologies: [subtopology] },
+        pipelines: [{ from: 'input', processors: {} }],
+        threads: 1,
+        startedTasks: new Set(startedTasks),
+      },
+      (delayMs) => sleep(clock, delayMs),
+    );
   }
 
   async function tick(count: number): Promise<void> {
-    for (let ticks = 0; ticks < count; ticks++) await instance.tick();
+    for (let ticks = 0; ticks < count; ticks++) {
+      await clock.advance(TICK_MS);
+      instance.tick();
+      await instance.poll();
+    }
   }
 
   async function assign(tasks: Partial<MemberTasks>): Promise<void> {
     assignment = { activeTasks: [], standbyTasks: [], warmupTasks: [], ...tasks };
-    await instance.tick();
+    await tick(1);
   }
+
+  it('sends each heartbeat after the interval in the last response, and an acknowledgement at once', async () => {
+    start();
+    heartbeatIntervalMs = 1_000;
+    await instance.join();
+    for (let elapsedMs = 0; elapsedMs < 3_200; elapsedMs += 50) {
+      if (elapsedMs === 1_500) heartbeatIntervalMs = 50;
+      if (elapsedMs === 2_100) {
+        heartbeatIntervalMs = 1_000;
+        assignment = { activeTasks: TASK, standbyTasks: [], warmupTasks: [] };
+      }
+      await clock.advance(50);
+      await instance.poll();
+    }
+    expect(heartbeatsAtMs).to.deep.equal([0, 1_000, 2_000, 2_050, 2_100, 2_150, 2_150, 3_150]);
+  });
 
   it('describes its topology whenever a response asks for that', async () => {
     start();

@@ -14,18 +14,18 @@ const REJOIN_ERRORS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Sends one heartbeat and returns its response. Rejoins if the member was removed, for example while
- * the machine slept.
+ * Sends one heartbeat, and rejoins if the member was removed, for example while the machine slept.
+ * Returns the last response.
  */
 export async function heartbeatOrRejoin(
   member: ScriptedMember,
   report?: OffsetReport,
-): Promise<HeartbeatResponse> {
+): Promise<HeartbeatResponse & { readonly hasRejoined: boolean }> {
   const response = await repeatIfAsked(() => member.heartbeat(report));
   const mustRejoin = REJOIN_ERRORS.has(errorName(response.errorCode));
   const last = mustRejoin ? await member.join() : response;
   expectAccepted(last, `send a heartbeat for ${member.memberId}`);
-  return response;
+  return { ...last, hasRejoined: mustRejoin };
 }
 
 /** The coordinator asks a known Java member to repeat its first request on a new connection. */

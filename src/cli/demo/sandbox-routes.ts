@@ -37,8 +37,8 @@ export function sandboxRoutes(sandbox: Sandbox): readonly Route[] {
     const tasks = sandbox.tasks.map(({ task }) => task);
     const update = () => trails.observe(tasks, dependencies);
     update();
-    if (sandbox.onHeartbeat !== undefined) return;
-    sandbox.onHeartbeat = update;
+    if (sandbox.onPoll !== undefined) return;
+    sandbox.onPoll = update;
     dependencies.history.subscribe((_, { groupId }) => groupId === SANDBOX_GROUP && update());
   }
 

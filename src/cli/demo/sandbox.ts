@@ -12,7 +12,7 @@ import {
   type SandboxProcess,
   type SandboxTask,
 } from './sandbox-api.ts';
-import { type SimulatedApplication, SimulatedInstance } from './simulated-instance.ts';
+import { type SimulatedApplication, SimulatedInstance, type Sleep } from './simulated-instance.ts';
 import type { Application } from './simulated-records.ts';
 
 const SUBTOPOLOGY_ID = '0';
@@ -56,9 +56,10 @@ type Process = {
  */
 export class Sandbox {
   readonly groupId: string;
-  /** Called after each heartbeat, if set. */
-  onHeartbeat: (() => void) | undefined;
+  /** Called after each poll, if set. */
+  onPoll: (() => void) | undefined;
   readonly #sourceTopic: string;
+  readonly #sleep: Sleep;
   readonly #application: SimulatedApplication;
   readonly #processes = new Map<string, Process>();
   /** Undefined before {@link open} and after {@link close}. */
@@ -66,8 +67,9 @@ export class Sandbox {
   #started = 0;
   #lastTurn: Promise<unknown> = Promise.resolve();
 
-  constructor(groupId: string, sourceTopic: string) {
+  constructor(groupId: string, sourceTopic: string, sleep: Sleep) {
     this.groupId = groupId;
+    this.#sleep = sleep;
     this.#sourceTopic = sourceTopic;
     const topology = topologyOf(groupId, sourceTopic);
     // With one thread, a process is one member.
@@ -113,15 +115,19 @@ export class Sandbox {
     });
   }
 
-  /** Sends a heartbeat from each running process. */
-  tick(): Promise<void> {
+  tick(): void {
+    for (const instance of this.#running) instance.tick();
+  }
+
+  /** Lets each running process send the heartbeats that are due. */
+  poll(): Promise<void> {
     return this.#inTurn(async (address) => {
       for (const [name, { instance, connection, status }] of this.#processes) {
         if (status !== 'running') continue;
         // The coordinator closes the idle connection of a process that stays frozen for weeks.
-        await (connection.isOpen ? instance.tick() : this.#launch(name, address));
-        this.onHeartbeat?.();
+        await (connection.isOpen ? instance.poll() : this.#launch(name, address));
       }
+      this.onPoll?.();
     });
   }
 
@@ -175,7 +181,7 @@ export class Sandbox {
     // The coordinator takes a closed connection as a sign of death only from a Java client.
     const options = { clientId: name, softwareName: JAVA_CLIENT };
     const connection = await ClientConnection.open(address, options);
-    const instance = new SimulatedInstance(connection, name, this.#application);
+    const instance = new SimulatedInstance(connection, name, this.#application, this.#sleep);
     await instance.join().catch((error: unknown) => {
       connection.close();
       throw error;

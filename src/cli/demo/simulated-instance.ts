@@ -11,12 +11,13 @@ import { type Claims, fromWireAssignment } from '../../client/membership/claims.
 import { MemberTopology } from '../../client/membership/member-topology.ts';
 import { OffsetReporter } from '../../client/membership/offset-reporter.ts';
 import { fromTaskIds } from '../../client/tasks.ts';
-import { ERROR_CODES } from '../../wire/errors.ts';
 import { describeTopology, type Pipeline } from './descriptions.ts';
 import { heartbeatOrRejoin, repeatIfAsked } from './heartbeat-or-rejoin.ts';
 import { RESTORATION_MS } from './sandbox-api.ts';
 
 export const TICK_MS = 500;
+/** The most by which a heartbeat is late: half of the shortest interval that the coordinator asks for. */
+export const POLL_MS = 25;
 const RESTORED_PER_TICK = 100_000n;
 const CHANGELOG_RECORDS = RESTORED_PER_TICK * BigInt(RESTORATION_MS / TICK_MS);
 /** How long a thread keeps running the active tasks that it must revoke, so that revocations are visible. */
@@ -34,9 +35,13 @@ export type SimulatedApplication = Required<Pick<MemberOptions, 'groupId' | 'top
   readonly startedTasks: Set<string>;
 };
 
+export type Sleep = (delayMs: number) => Promise<void>;
+
 type Thread = {
   readonly member: ScriptedMember;
   readonly reporter: OffsetReporter;
+  /** Each response replaces this object, so that the end of an earlier interval has no effect. */
+  nextHeartbeat: { isDue: boolean };
   revokingTicks: number;
 };
 
@@ -52,17 +57,24 @@ export class SimulatedInstance {
   readonly processId: string = randomUUID();
   readonly #connection: ClientConnection;
   readonly #application: SimulatedApplication;
+  readonly #sleep: Sleep;
   readonly #threads: readonly Thread[];
   readonly #topology: MemberTopology;
   /** The state on the instance's disk, by task id. */
   readonly #stores = new Map<string, Store>();
   #ticks = 0;
 
-  constructor(connection: ClientConnection, name: string, application: SimulatedApplication) {
+  constructor(
+    connection: ClientConnection,
+    name: string,
+    application: SimulatedApplication,
+    sleep: Sleep,
+  ) {
     const { groupId, topology, threads } = application;
     this.name = name;
     this.#connection = connection;
     this.#application = application;
+    this.#sleep = sleep;
     this.#topology = new MemberTopology(
       0,
       (topology.subtopologies ?? []).map(({ subtopologyId = '', stateChangelogTopics = [] }) => ({
@@ -81,7 +93,7 @@ export class SimulatedInstance {
       });
       const state = { offsets: () => this.#progress(member) };
       const reporter = new OffsetReporter(state, this.#topology, () => {});
-      return { member, reporter, revokingTicks: 0 };
+      return { member, reporter, nextHeartbeat: { isDue: true }, revokingTicks: 0 };
     });
   }
 
@@ -109,10 +121,11 @@ export class SimulatedInstance {
   }
 
   async join(): Promise<void> {
-    for (const { member } of this.#threads) {
+    for (const thread of this.#threads) {
+      const { member } = thread;
       const response = await repeatIfAsked(() => member.join());
       expectAccepted(response, `join the group as ${member.memberId}`);
-      await this.#describeIfAsked(member, response);
+      await this.#obey(thread, response);
     }
   }
 
@@ -121,18 +134,25 @@ export class SimulatedInstance {
     for (const { member } of this.#threads) await member.leave();
   }
 
-  /** Restores some records, and lets each thread send a heartbeat. Call this every {@link TICK_MS}. */
-  async tick(): Promise<void> {
+  /** Restores some records, and advances revocations. Call this every {@link TICK_MS}. */
+  tick(): void {
     this.#ticks++;
     for (const [id, store] of this.#stores)
       if (++store.closedTicks > CLEANUP_TICKS) this.#stores.delete(id);
-    for (const { member } of this.#threads) this.#restore(member);
+    for (const thread of this.#threads) {
+      this.#restore(thread.member);
+      thread.revokingTicks = mustRevoke(thread.member) ? thread.revokingTicks + 1 : 0;
+    }
+  }
+
+  /** Sends the heartbeats that are due, and applies new assignments. Call this every {@link POLL_MS}. */
+  async poll(): Promise<void> {
     for (const thread of this.#threads) {
       const { member } = thread;
-      await this.#heartbeat(thread);
-      thread.revokingTicks = mustRevoke(member) ? thread.revokingTicks + 1 : 0;
-      const isWaiting = thread.revokingTicks > 0 && thread.revokingTicks <= REVOCATION_TICKS;
-      if (member.assigned === member.owned || isWaiting) continue;
+      if (thread.nextHeartbeat.isDue) await this.#heartbeat(thread);
+      if (member.assigned === member.owned) continue;
+      if (mustRevoke(member) && thread.revokingTicks < REVOCATION_TICKS) continue;
+      thread.revokingTicks = 0;
       member.applyAssignment();
       this.#open(member);
       // Kafka Streams acknowledges an assignment without waiting for the heartbeat interval.
@@ -140,15 +160,23 @@ export class SimulatedInstance {
     }
   }
 
-  async #heartbeat({ member, reporter }: Thread): Promise<void> {
+  async #heartbeat(thread: Thread): Promise<void> {
+    const { member, reporter } = thread;
     const report = reporter.next(this.#statefulTasks(member), this.#ticks * TICK_MS);
     const response = await heartbeatOrRejoin(member, report);
-    if (response.errorCode === ERROR_CODES.NONE) reporter.configure(response);
-    else reporter.reset();
-    await this.#describeIfAsked(member, response);
+    if (response.hasRejoined) reporter.reset();
+    await this.#obey(thread, response);
   }
 
-  async #describeIfAsked({ memberId }: ScriptedMember, response: HeartbeatResponse): Promise<void> {
+  /** Adopts the intervals in a response, and describes the topology if the response asks for that. */
+  async #obey(thread: Thread, response: HeartbeatResponse): Promise<void> {
+    const nextHeartbeat = { isDue: false };
+    thread.nextHeartbeat = nextHeartbeat;
+    void this.#sleep(response.heartbeatIntervalMs).then(() => {
+      nextHeartbeat.isDue = true;
+    });
+    thread.reporter.configure(response);
+    const { memberId } = thread.member;
     const { groupId, pipelines } = this.#application;
     if (response.topologyDescriptionRequired && pipelines !== undefined)
       await describeTopology(this.#connection, { groupId, memberId }, pipelines);

@@ -5,7 +5,12 @@ import type { MemberTopology, ScriptedMember } from '../../client/member.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import { requestAdmin } from '../fetch-admin.ts';
 import type { Pipeline } from './descriptions.ts';
-import { type SimulatedApplication, SimulatedInstance, TICK_MS } from './simulated-instance.ts';
+import {
+  type SimulatedApplication,
+  SimulatedInstance,
+  type Sleep,
+  TICK_MS,
+} from './simulated-instance.ts';
 import type { Application } from './simulated-records.ts';
 
 export const STATEFUL_GROUP = 'payments';
@@ -76,6 +81,7 @@ const STEPS = ['start', 'drain', 'awaitDrain', 'stop', 'start', 'crash'] as cons
 export class StatefulGroup {
   readonly #address: HostPort;
   readonly #adminAddress: HostPort;
+  readonly #sleep: Sleep;
   readonly #application: SimulatedApplication = {
     groupId: STATEFUL_GROUP,
     topology: TOPOLOGY,
@@ -91,7 +97,8 @@ export class StatefulGroup {
   #steps = 0;
   #ticksToNextStep = REST_TICKS;
 
-  private constructor(address: HostPort, adminAddress: HostPort) {
+  private constructor(address: HostPort, adminAddress: HostPort, sleep: Sleep) {
+    this.#sleep = sleep;
     this.#adminAddress = adminAddress;
     this.#address = address;
   }
@@ -99,6 +106,7 @@ export class StatefulGroup {
   static async start(
     admin: AdminClient,
     { address, adminAddress }: { readonly address: HostPort; readonly adminAddress: HostPort },
+    sleep: Sleep,
   ): Promise<StatefulGroup> {
     await admin.createTopic(SOURCE_TOPIC, PARTITIONS);
     await admin.createTopic(OUTPUT_TOPIC, PARTITIONS);
@@ -106,7 +114,7 @@ export class StatefulGroup {
       STATEFUL_GROUP,
       new Map(Object.entries(GROUP_CONFIGS).map(([name, value]) => [name, String(value)])),
     );
-    const group = new StatefulGroup(address, adminAddress);
+    const group = new StatefulGroup(address, adminAddress, sleep);
     await group.#startInstance();
     await group.#startInstance();
     return group;
@@ -121,9 +129,13 @@ export class StatefulGroup {
     for (const member of [...running, ...this.#ended]) member.close();
   }
 
+  async poll(): Promise<void> {
+    for (const instance of this.#instances) await instance.poll();
+  }
+
   /** Call this every {@link TICK_MS}. Returns a description of the step that it took, if any. */
   async tick(): Promise<string | undefined> {
-    for (const instance of this.#instances) await instance.tick();
+    for (const instance of this.#instances) instance.tick();
     const isBusy = this.#instances.some((instance) => instance.isBusy);
     this.#ticksToNextStep = Math.max(this.#ticksToNextStep - 1, isBusy ? REST_TICKS : 0);
     if (this.#ticksToNextStep > 0) return undefined;
@@ -160,7 +172,7 @@ export class StatefulGroup {
   async #startInstance(): Promise<string> {
     const name = `${STATEFUL_GROUP}-${++this.#started}`;
     const connection = await ClientConnection.open(this.#address, { clientId: name });
-    const instance = new SimulatedInstance(connection, name, this.#application);
+    const instance = new SimulatedInstance(connection, name, this.#application, this.#sleep);
     await instance.join();
     this.#instances.push(instance);
     return instance.name;
