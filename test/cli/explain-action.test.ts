@@ -15,11 +15,15 @@ const SETTINGS = {
 type Held = 'active' | 'standby' | 'nothing' | 'removed';
 
 /** Explains an action on the first of some processes, in a group with one task. */
-function explain(action: Action, ...rows: (readonly [ProcessStatus, Held])[]): string {
-  const processes = rows.map(([status, role], index): SandboxProcess => {
+function explain(
+  action: Action,
+  ...rows: (readonly [ProcessStatus, Held, isDraining?: boolean])[]
+): string {
+  const processes = rows.map(([status, role, isDraining = false], index): SandboxProcess => {
     const hasTask = role === 'active' || role === 'standby';
     const tasks = hasTask ? [{ task: '0_0', role, isRevoking: false }] : [];
-    const member = role === 'removed' ? null : { state: 'stable', tasks, removalInMs: null };
+    const member =
+      role === 'removed' ? null : { state: 'stable', isDraining, tasks, removalInMs: null };
     return { name: `p${index}`, processId: `p${index}`, status, member };
   });
   const isPaused = !rows.some(([status, role]) => status === 'running' && role === 'active');
@@ -45,6 +49,17 @@ describe('explainAction', () => {
           .and.not.match(/take|restor|drain/);
     });
   }
+
+  it('says that a drain was unfinished, and then does not suggest one', () => {
+    for (const action of ['stop', 'kill'] as const) {
+      expect(explain(action, ['running', 'active', true], IDLE))
+        .to.contain('Its drain was unfinished')
+        .and.not.contain('drain a process');
+      expect(explain(action, ['running', 'nothing', true], OWNER)).not.to.contain('unfinished');
+      expect(explain(action, OWNER, IDLE)).not.to.contain('unfinished');
+    }
+    expect(explain('stop', OWNER, IDLE)).to.contain('drain a process before you stop it');
+  });
 
   it('names the disconnect timeout only if it can remove the killed process', () => {
     const [early, late] = ['gives it 3 s to reconnect', 'when its session expires after 6 s'];

@@ -2,6 +2,7 @@
 
 import type { GroupSettings } from '../../../machines/model/settings.ts';
 import { disconnectTimeoutOf } from '../../../machines/model/timing.ts';
+import { formatCount } from '../../lib/format.ts';
 import type { ActionResponse, ProcessAction, SandboxProcess, SandboxTask } from './sandbox-api.ts';
 
 export type Action = ProcessAction | 'start';
@@ -84,8 +85,10 @@ function stop(situation: Situation): readonly string[] {
       left,
       'It had no active task, so its stop pauses nothing. The timeline shows what each stop cost.',
     ];
-  const advice = hasRunningPeer ? 'To compare, drain a process before you stop it.' : '';
-  return [left, fateOfTasks(situation), advice];
+  const advice = subject.member.isDraining
+    ? 'To compare, wait until a drained process is safe to stop.'
+    : 'To compare, drain a process before you stop it.';
+  return [left, unfinishedDrain(situation), fateOfTasks(situation), hasRunningPeer ? advice : ''];
 }
 
 function kill(situation: Situation): readonly string[] {
@@ -94,6 +97,7 @@ function kill(situation: Situation): readonly string[] {
     'Its connection closes, but its member has not left the group, as after a crash.',
     removalAfterKill(situation),
     takeover(situation),
+    unfinishedDrain(situation),
     fateOfTasks(situation),
   ];
 }
@@ -151,6 +155,12 @@ function removalAfterKill(situation: Situation): string {
 function takeover({ settings: { takeoverTimeoutMs }, hasRunningPeer }: Situation): string {
   return takeoverTimeoutMs > 0 && hasRunningPeer
     ? `If other processes can take over, a silence of ${seconds(takeoverTimeoutMs)} is enough.`
+    : '';
+}
+
+function unfinishedDrain({ subject, activeTasks }: Situation): string {
+  return subject?.member?.isDraining && activeTasks.length > 0
+    ? `Its drain was unfinished: it still had ${formatCount(activeTasks.length, 'active task')}.`
     : '';
 }
 

@@ -31,6 +31,7 @@ export type SandboxProcess = {
 
 export type SandboxMember = {
   readonly state: string;
+  readonly isDraining?: boolean;
   readonly tasks: readonly {
     readonly task: string;
     readonly role: 'active' | 'standby' | 'warmup';
@@ -58,7 +59,7 @@ export type SandboxTask = {
 
 export type HandoverStep = SandboxChart['arrows'][number] & {
   readonly atMs: number;
-  /** The last hold that kept the task in the state `to`, as a clause. */
+  /** The holds that kept the task in the state `to`, each with its duration, as a clause. */
   readonly hold?: string;
 };
 

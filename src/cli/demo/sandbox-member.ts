@@ -15,10 +15,12 @@ export function sandboxMember(
   );
   if (member === undefined) return null;
   const { memberId, state, assigned, pendingRevocation } = member;
+  const mark = view?.group.drainMarks.get(memberId);
   const { timers } = shardFor(SANDBOX_GROUP, shards);
   const sessionEndsInMs = timers.remainingMs(sessionKey(SANDBOX_GROUP, memberId)) ?? 0;
   return {
     state,
+    isDraining: mark !== undefined && !mark.isRefused,
     tasks: [...listTasks(assigned, false), ...listTasks(pendingRevocation, true)],
     removalInMs: status === 'running' ? null : Math.max(0, sessionEndsInMs),
   };
