@@ -3,7 +3,7 @@
 import type { JournalEntry } from '../../actors/ports.ts';
 import type { EventOf, Handover, JournalEvent, Rebalance } from '../../machines/explain/events.ts';
 import { formatTaskKeys } from '../../machines/model/task-list.ts';
-import { hostAddress } from '../lib/format.ts';
+import { formatRebalanceDuration, hostAddress } from '../lib/format.ts';
 import { withNames } from './member-names.ts';
 import { pauseText } from './pause-text.ts';
 
@@ -101,7 +101,7 @@ function unownedText({ unownedMs, isTimeInferred }: Omit<Handover, 'state'>): st
 
 function completionText({ durationMs, movedTasks }: Rebalance): string {
   const tasks = movedTasks === 1 ? '1 active task' : `${movedTasks} active tasks`;
-  return `The rebalance completed in ${formatDuration(durationMs)}: ${tasks} moved`;
+  return `The rebalance completed in ${formatRebalanceDuration(durationMs)}: ${tasks} moved`;
 }
 
 /** Journals store this wording, so it does not follow the formats in `lib/format.ts`. */

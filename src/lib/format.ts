@@ -28,6 +28,12 @@ export function formatDuration(ms: number): string {
   return ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : formatAge(ms);
 }
 
+/** Formats the duration of a rebalance or of its phases, in every list and step alike. */
+export function formatRebalanceDuration(ms: number): string {
+  if (ms < 1_000 || ms >= 60_000) return formatDuration(ms);
+  return `${Number((ms / 1_000).toFixed(1))} s`;
+}
+
 /** Formats a time behind, such as "12 s" or "at least 12 s". */
 export function formatBehind(ms: number, isLowerBound: boolean | undefined): string {
   return `${isLowerBound ? 'at least ' : ''}${formatAge(ms)}`;

@@ -2,6 +2,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect } from 'chai';
+import type { JournalEvent } from '../../../machines/explain/events.ts';
+import { entryLines } from '../../../src/history/entry-text.ts';
+import { formatRebalanceDuration } from '../../../src/lib/format.ts';
 import { FakeIo } from '../../support/fake-io.ts';
 import { entry } from '../../support/server/admin-fixture.ts';
 
@@ -50,6 +53,20 @@ describe('groups why without options', () => {
       '',
       HINT,
     ]);
+  });
+
+  it("gives a rebalance the same duration as its last step and the console's list do", async () => {
+    for (const [durationMs, text] of [
+      [10_600, '10.6 s'],
+      [754_200, '12 min 34 s'],
+    ] as const) {
+      const ended = rebalance(1, 'a joined', { durationMs });
+      const { lines } = await why({ '/api/rebalances': { rebalances: [ended] } });
+      const events = [{ type: 'rebalanceEnded', rebalance: ended } as unknown as JournalEvent];
+      expect(lines[1]).to.contain(`  ${text}  `);
+      expect(entryLines(entry({ events })).at(-1)).to.contain(`completed in ${text}:`);
+      expect(formatRebalanceDuration(durationMs)).to.equal(text);
+    }
   });
 
   it('prints the pauses outside a rebalance, such as a restoration after a failover', async () => {

@@ -1,5 +1,5 @@
 import type { Rebalance } from '../../../../machines/explain/events.ts';
-import { formatDuration } from '../../lib/format.ts';
+import { formatRebalanceDuration } from '../../../lib/format.ts';
 
 /** Shows each phase's share of a rebalance. Phases can alternate, so the bars are totals. */
 export function PhaseBars({ rebalance }: { readonly rebalance: Rebalance }) {
@@ -21,7 +21,7 @@ export function PhaseBars({ rebalance }: { readonly rebalance: Rebalance }) {
               />
             )}
           </div>
-          <span class="numeric">{ms > 0 ? formatDuration(ms) : '–'}</span>
+          <span class="numeric">{ms > 0 ? formatRebalanceDuration(ms) : '–'}</span>
         </div>
       ))}
     </>

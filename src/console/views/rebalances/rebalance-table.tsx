@@ -1,11 +1,12 @@
 import type { Rebalance } from '../../../../machines/explain/events.ts';
 import type { RebalancesResponse } from '../../../admin/api/types.ts';
+import { formatRebalanceDuration } from '../../../lib/format.ts';
 import { countColumn } from '../../components/count-column.ts';
 import { useSearch } from '../../components/search.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Text } from '../../components/text.tsx';
 import { Time } from '../../components/time.tsx';
-import { formatCount, formatDuration, formatTime } from '../../lib/format.ts';
+import { formatCount, formatTime } from '../../lib/format.ts';
 import { groupHref } from '../../lib/route.ts';
 import { PauseCell } from './pause-cell.tsx';
 import { PhaseBars } from './phase-bars.tsx';
@@ -63,7 +64,7 @@ export const REBALANCE_COLUMNS: readonly Column<Rebalance>[] = [
     title: 'Duration',
     class: 'numeric',
     sortKey: ({ durationMs }) => durationMs,
-    cell: ({ durationMs }) => <strong>{formatDuration(durationMs)}</strong>,
+    cell: ({ durationMs }) => <strong>{formatRebalanceDuration(durationMs)}</strong>,
   },
   countColumn('Tasks moved', ({ movedTasks }) => movedTasks),
 ];

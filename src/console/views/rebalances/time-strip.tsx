@@ -1,7 +1,8 @@
 import type { RebalancesResponse } from '../../../admin/api/types.ts';
 import { escapeLine } from '../../../lib/escape.ts';
+import { formatRebalanceDuration } from '../../../lib/format.ts';
 import { Time } from '../../components/time.tsx';
-import { formatCount, formatDuration, formatTime } from '../../lib/format.ts';
+import { formatCount, formatTime } from '../../lib/format.ts';
 
 /** Places the rebalances on one time axis, which makes bursts and regular patterns visible. */
 export function TimeStrip({
@@ -27,7 +28,7 @@ export function TimeStrip({
       <p class="time-axis detail">
         <Time atMs={startMs} />
         <span>
-          {formatCount(rebalances.length, 'rebalance')}, {formatDuration(totalMs)} in total
+          {formatCount(rebalances.length, 'rebalance')}, {formatRebalanceDuration(totalMs)} in total
         </span>
         <Time atMs={nowMs} />
       </p>
