@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import type { JournalResponse, JournalStep } from '../../../src/admin/views.ts';
+import type { JournalResponse, JournalStep, MemberView } from '../../../src/admin/views.ts';
 import { formatJournal } from '../../../src/cli/output/journal.ts';
 import type { Coordinator, DirectApplication } from '../../support/direct/direct-application.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
@@ -15,6 +15,19 @@ const OPTIONS = { tasks: TASKS };
 /** Each task exceeds the default acceptable recovery lag. */
 const STATE = { count: TASKS * 15_000, keys: 6_000, keyPrefix: 'state', now: true };
 const OBSERVED_MS = 5_000;
+/** A receiver counts as silent 2.5 s after its heartbeat was due. */
+const LATE_MS = 4_000;
+/** A member on the handover interval of 300 ms sends a heartbeat in this time, also on a busy machine. */
+const HURRIED_MS = 3_000;
+/** The heartbeat that begins a step shows in the group's state within this time. */
+const COMMIT_MS = 500;
+
+/** The group's members at some time between `fromMs` and `toMs`. */
+type Sample = {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly members: readonly MemberView[];
+};
 
 function readSteps(
   { id }: DirectApplication,
@@ -50,6 +63,56 @@ async function expectCause(
 /** An instance says so when one of its threads has stopped at its option `blocked`. */
 const isBlocked = (host: DirectApplication) =>
   waitFor('a blocked thread', () => host.events('blocked')[0], WAIT);
+
+/** Whether consecutive samples show that an instance's only member has sent a heartbeat between them. */
+function showHeartbeat(samples: readonly Sample[], name: string, rollout: Rollout): boolean {
+  const members = samples.map((sample) => rollout.membersOf(name, sample.members)[0]);
+  const states = members.map((member) => JSON.stringify([member?.memberEpoch, member?.hurried]));
+  const spanMs = (samples.at(-1)?.fromMs ?? 0) - (samples[0]?.toMs ?? 0);
+  return new Set(states).size > 1 || (members[0]?.hurried === true && spanMs > HURRIED_MS);
+}
+
+/** Adds an instance whose JVM keeps pausing, and compares the steps with the others' heartbeats. */
+async function scaleOutToLateReceiver(
+  app: DirectApplication,
+  gateway: Coordinator,
+  rollout: Rollout,
+) {
+  const name = await rollout.start({ epoch: 0, isKillable: true }, 'i9');
+  const { client } = rollout.hostOf(name).cluster;
+  await app.group('the join', ({ members }) => rollout.membersOf(name, members).length > 0);
+  const samples: Sample[] = [];
+  for (let pauses = 0; pauses < 6; pauses++)
+    for (const [signal, durationMs] of [
+      ['SIGSTOP', LATE_MS],
+      ['SIGCONT', 500],
+    ] as const) {
+      client.signal(signal);
+      for (const endMs = Date.now() + durationMs; Date.now() < endMs; await sleep(50)) {
+        const fromMs = Date.now();
+        const { members } = await app.group('its state', () => true);
+        samples.push({ fromMs, toMs: Date.now(), members });
+      }
+    }
+  await app.settled(4);
+  const steps = await readSteps(app, gateway, 'the steps');
+  let checked = 0;
+  for (const [index, step] of steps.entries()) {
+    const endMs = steps[index + 1]?.atMs ?? step.atMs;
+    const during = samples.filter(
+      ({ fromMs, toMs }) => fromMs > step.atMs + COMMIT_MS && toMs < endMs,
+    );
+    const awaited = step.waits?.find((wait) => wait.includes('next heartbeat of')) ?? '';
+    for (const punctual of ['i1', 'i2', 'i3']) {
+      if (during.length === 0 || !awaited.includes(`${app.id}-${punctual}`)) continue;
+      checked++;
+      expect(showHeartbeat(during, punctual, rollout), formatJournal([step])).to.equal(false);
+    }
+  }
+  expect(checked, 'the steps that await a heartbeat').to.be.above(0);
+  await rollout.retire(name);
+  await app.settled(3);
+}
 
 async function drainToBusyReceiver(app: DirectApplication, gateway: Coordinator, rollout: Rollout) {
   await app.update('i3', { blocked: 'processor' });
@@ -95,7 +158,8 @@ async function killAndReplace(app: DirectApplication, gateway: Coordinator, roll
 
 export const REPLAY_WAITS: Scenario = {
   id: 'waits',
-  title: 'names the cause of each wait in a drain to a busy receiver, a scale-out and a kill',
+  title:
+    'names the cause of each wait with a late receiver and a busy one, in a scale-out and after a kill',
   options: OPTIONS,
   async run(app, gateway) {
     const rollout = new Rollout(app, gateway, { options: OPTIONS });
@@ -105,7 +169,7 @@ export const REPLAY_WAITS: Scenario = {
       await Promise.all([1, 2, 3].map(() => rollout.start({ epoch: 0 })));
       await app.settled(3);
       await app.progresses();
-      for (const phase of [drainToBusyReceiver, scaleOut, killAndReplace])
+      for (const phase of [scaleOutToLateReceiver, drainToBusyReceiver, scaleOut, killAndReplace])
         await phase(app, gateway, rollout);
       // A step's waits last until the next step, so the steps cover every second.
       const steps = await readSteps(app, gateway, 'the steps');
