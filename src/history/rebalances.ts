@@ -28,7 +28,9 @@ export function* rebalanceTimeline(
   const stored = new Map<string, Pause>();
   let open: OpenRebalance | undefined;
   for (const entry of entries) {
-    const { events = [], state } = entry;
+    const { events = [], state, cause } = entry;
+    // The downtime of Headgate is no part of a rebalance that it has interrupted.
+    if (cause === 'coordinator loaded' || cause === 'members heard') continue;
     for (const event of events) {
       if (event.type === 'rebalanceEnded') stored.delete(keyOf(event.rebalance));
       else if ('of' in event && event.of) stored.set(keyOf(event.of), event.pause);

@@ -17,6 +17,7 @@ import type { Work } from '../lib/time-slicer.ts';
 import { listedTasks, stillPausedText } from './entry-text.ts';
 import { GroupHistory, withoutChange } from './group-history.ts';
 import type { InstanceFailures } from './instance-failures.ts';
+import { LoadTracker } from './load-tracker.ts';
 import type { MeasuredPause, PauseTotals } from './pause-tracker.ts';
 import { RejoinTracker } from './rejoin-tracker.ts';
 import { readRestorations } from './restoration-report.ts';
@@ -59,6 +60,7 @@ export class HistoryRecorder implements JournalPort {
   /** The groups that have a task which is assigned but not yet seen running. No other group is read. */
   readonly #restoring = new Set<string>();
   readonly #loadedAtMs = new Map<string, number>();
+  readonly #loads = new LoadTracker((entry) => this.write(entry));
   #live: LiveGroups | undefined;
   #waits: WaitTracker | undefined;
   #cancelPoll: (() => void) | undefined;
@@ -142,8 +144,19 @@ export class HistoryRecorder implements JournalPort {
   }
 
   shardLoaded(_shard: number, groupIds: readonly string[]): void {
-    const nowMs = this.#live?.clock.nowMs();
-    if (nowMs !== undefined) for (const groupId of groupIds) this.#loadedAtMs.set(groupId, nowMs);
+    const live = this.#live;
+    if (live === undefined) return;
+    const nowMs = live.clock.nowMs();
+    for (const groupId of groupIds) {
+      this.#loadedAtMs.set(groupId, nowMs);
+      const view = live.view(groupId);
+      // A group without members runs no task, so a timeline cannot mistake its downtime.
+      if (view === undefined || view.group.members.size === 0) continue;
+      const header = this.#headerOf(view, nowMs);
+      this.#historyOf(groupId).latest = header;
+      this.#loads.loaded(header);
+    }
+    this.#schedulePoll();
   }
 
   shardUnloaded(_shard: number, groupIds: readonly string[]): void {
@@ -151,6 +164,7 @@ export class HistoryRecorder implements JournalPort {
       this.#groups.delete(groupId);
       this.#restoring.delete(groupId);
       this.#loadedAtMs.delete(groupId);
+      this.#loads.forget(groupId);
       this.rejoins.forget(groupId);
       this.#waits?.forget(groupId);
     }
@@ -171,6 +185,7 @@ export class HistoryRecorder implements JournalPort {
   write(draft: JournalDraft): void {
     const { journal, log, onChange } = this.#dependencies;
     const { groupId, change } = draft;
+    this.#loads.flush(groupId);
     let entry = change === undefined ? draft : withoutChange(draft);
     try {
       if (change !== undefined) {
@@ -178,6 +193,7 @@ export class HistoryRecorder implements JournalPort {
         if (change.after === undefined) {
           this.#groups.delete(groupId);
           this.#loadedAtMs.delete(groupId);
+          this.#loads.forget(groupId);
         }
         entry = history.record(draft, change, this.#waits);
         this.rejoins.record(entry, change);
@@ -228,9 +244,13 @@ export class HistoryRecorder implements JournalPort {
 
   #schedulePoll(): void {
     const live = this.#live;
-    if (live === undefined || this.#restoring.size === 0) return;
+    if (live === undefined || (this.#restoring.size === 0 && !this.#loads.needsPoll)) return;
     this.#cancelPoll ??= live.clock.after(POLL_INTERVAL_MS, () => {
       this.#cancelPoll = undefined;
+      this.#loads.poll(
+        (groupId) => live.view(groupId),
+        (view) => this.#headerOf(view, live.clock.nowMs()),
+      );
       for (const groupId of this.#restoring) {
         try {
           this.#poll(groupId, live);

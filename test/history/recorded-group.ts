@@ -16,7 +16,7 @@ import { MemoryLog } from '../support/store/memory-log.ts';
 /** A stateful group of six tasks on real shards. Member N has the client id of instance `orders-N`. */
 export class RecordedGroup {
   readonly log = new MemoryLog();
-  readonly harness: Harness;
+  harness: Harness;
   readonly entries: JournalEntry[] = [];
   /** The members that still send heartbeats. */
   readonly members = new Map<number, SimulatedMember>();
@@ -94,6 +94,20 @@ export class RecordedGroup {
     this.recorder = this.newRecorder();
     this.followReports();
     this.recorder.shardLoaded(0, ['g']);
+  }
+
+  /** Like {@link reload}, but the shards also stop and load the group, so that no member has been heard. */
+  async restart(seconds: number): Promise<void> {
+    const { clock, topics, settings, shards } = this.harness;
+    this.recorder.close();
+    await this.harness.settle(shards.close(0));
+    await clock.advance(1000 * seconds);
+    const options = { recordLog: this.log, compute: assignDirectly, clock, topics, settings };
+    this.harness = new Harness(options);
+    this.recorder = this.newRecorder();
+    this.followReports();
+    this.harness.shards.watch(this.recorder);
+    await this.harness.start();
   }
 
   async join(n: number, fields: Partial<HeartbeatRequest> = {}): Promise<void> {

@@ -16,7 +16,7 @@ const UNKNOWN = {
   before: 'The journal does not cover this time, or the streams group did not exist yet',
   lost: 'The journal lacks entries of this time, usually because Headgate crashed',
   unloaded:
-    'Headgate stopped at some time in this period, and the journal cannot tell whether the task ran until the group was loaded again',
+    'Headgate stopped at some time in this period, and the journal cannot tell whether the task ran until the group was loaded and its members were heard again',
   crowded: 'The task changed too often to draw this time. Choose a shorter period',
   expired: 'The owner sent no heartbeat before its removal, so it may have stopped',
   unconfirmed: 'The task has yet to be seen running',
@@ -31,16 +31,21 @@ export function* partsOf(
   const { nowMs, sinceMs } = survey;
   const inPeriod = <T extends Period>(periods: Iterable<T>): T[] =>
     [...periods].filter((each) => overlaps(each, period));
-  const crowdedUntilMs = inPeriod(all).at(-SPANS_MAX - 1)?.endMs ?? 0;
+  const measured = [...(survey.pauses.get(task)?.values() ?? [])];
+  const allStops = mergeStops([...measured, ...all.flatMap((span) => vacanciesOf(span, survey))]);
+  const downtimes = survey.downtimesOf(task);
+  // A stop or an unknown time that was left out would be drawn as active.
+  const crowdedUntilMs = Math.max(
+    ...[all, allStops, downtimes, survey.holes].map(
+      (periods) => inPeriod<Period>(periods).at(-SPANS_MAX - 1)?.endMs ?? 0,
+    ),
+  );
   const shown = <T extends Period>(periods: readonly T[]): T[] =>
     inPeriod(periods)
       .filter(({ endMs }) => endMs > crowdedUntilMs)
       .slice(-SPANS_MAX);
   const spans = shown(all);
-  const measured = [...(survey.pauses.get(task)?.values() ?? [])];
-  const stops = shown(
-    mergeStops([...measured, ...all.flatMap((span) => vacanciesOf(span, survey))]),
-  );
+  const stops = shown(allStops);
   const pauses = yield* mapInSteps(stops, (stop) => pausePart(task, stop, survey));
   const last = all.at(-1);
   const silentMs =
@@ -57,9 +62,7 @@ export function* partsOf(
     ...[...shown(survey.holes), ...spans.filter(({ kind }) => kind === 'unknown')].map(
       ({ startMs, endMs }) => unknown(startMs, endMs, UNKNOWN.lost),
     ),
-    ...shown(survey.beforeLoads(task)).map(({ startMs, endMs }) =>
-      unknown(startMs, endMs, UNKNOWN.unloaded),
-    ),
+    ...shown(downtimes).map(({ startMs, endMs }) => unknown(startMs, endMs, UNKNOWN.unloaded)),
     ...stops
       .filter(
         (stop) =>
@@ -85,7 +88,7 @@ export function* partsOf(
         causes.length > 0
           ? stepsOf(causes, task)
           : [`The journal does not show when ${member.name} got it`];
-      const part = { kind, startMs, endMs, process: survey.processOf(member), reasons };
+      const part = { kind, startMs, endMs, process: survey.names.processOf(member), reasons };
       return subtract(part, kind === 'active' ? covers : []);
     },
   );

@@ -79,7 +79,7 @@ function causeOf(
 
 /** Words a cause for the whole process, so that the tasks of its threads share one sentence. */
 function withoutThreads(cause: string, survey: Survey): string {
-  const clauses = survey.withProcessNames(cause).split(' and ');
+  const clauses = survey.names.withProcessNames(cause).split(' and ');
   return [...new Set(clauses)].join(' and ');
 }
 

@@ -10,6 +10,7 @@
  * - A *stop* is an unbroken run of vacancies and measured pauses. It is drawn as one pause.
  * - A *gap* is the reason why a measured pause can be longer than its figure.
  * - A *hole* is a time whose journal entries were lost.
+ * - A *downtime* lasts from a group's last entry before a load until its members are heard again.
  * - A *cover* is a pause or an unknown time, which is cut out of the bars of the task's owners.
  *
  * For example, `a` crashes at 0 s and is removed at 45 s, and `b` gets its task at 46 s and restores
@@ -19,14 +20,14 @@
  */
 
 import type { JournalEntry } from '../../../actors/ports.ts';
-import type { MemberIdentity, MemberRef, TaskPause } from '../../../machines/explain/events.ts';
+import type { TaskPause } from '../../../machines/explain/events.ts';
 import type { Group } from '../../../machines/model/group.ts';
-import type { Work } from '../../lib/time-slicer.ts';
+import { mapInSteps, type Work } from '../../lib/time-slicer.ts';
 import { type Holder, liveHolders, undoableEntries } from '../assignment-at.ts';
-import { baseName } from '../member-names.ts';
-import { ProcessNames } from '../process-names.ts';
+import { LOAD_TEXT } from '../load-tracker.ts';
 import { type MemberMark, marksOf, mergeMarks, temporaryLeaveText } from './marks.ts';
 import { MeasuredPauses } from './measured-pauses.ts';
+import { TimelineNames } from './timeline-names.ts';
 import type { Period, TimelineMark } from './types.ts';
 
 export type TimelineSource = {
@@ -56,59 +57,58 @@ export type Survey = TimelineSource & {
   readonly marks: readonly TimelineMark[];
   /** The temporary leaves of static members, by member id. */
   readonly absences: ReadonlyMap<string | null, readonly Absence[]>;
-  /** Returns the time before each known load of the group in which the journal cannot tell whether a task ran. */
-  beforeLoads(task: string): readonly Period[];
-  processOf(member: MemberRef): string;
-  /** Replaces the names of threads in a sentence with those of their processes. */
-  withProcessNames(text: string): string;
+  readonly names: TimelineNames;
+  /** Returns the time around each known load of the group in which the journal cannot tell whether a task ran. */
+  downtimesOf(task: string): readonly Period[];
 };
 
 /** `rejoin` is absent unless the member returned under the same id. */
 type Absence = { readonly leave: JournalEntry; rejoin?: JournalEntry };
 
-/** The time from a group's last entry until its load, with the progress of the pauses that were open. */
+/** `openUntilMs` has the progress of the pauses that were open at the load. */
 type Downtime = Period & { readonly openUntilMs: ReadonlyMap<string, number> };
 
-const LOAD_TEXT = 'Headgate loaded the group after a restart or failover';
-/** The name of a thread ends with its number, and then with a suffix if names collide. */
-const THREAD_NAME = /\S+-t?\d+(#[\w-]{6})?/g;
+/** `heardAtMs` is when the members had been heard again. Releases up to 0.10.0 did not record that. */
+type Load = { readonly atMs: number; heardAtMs: number };
 
 export function* surveyJournal(source: TimelineSource): Work<Survey> {
-  const { group, incompleteUntilMs, loadedAtMs, nowMs } = source;
+  const { group, incompleteUntilMs, nowMs } = source;
   const retained = source.entries.filter(({ atMs }) => atMs >= (incompleteUntilMs ?? 0));
-  const entries = undoableEntries(
+  const recorded = undoableEntries(
     retained.slice(retained.findLastIndex(({ protocol }) => protocol === 'classic') + 1),
   );
-  const firstMs = entries[0]?.atMs ?? nowMs;
   const holders = [...(yield* liveHolders(group)).values()];
-  const identities = new Map<string, MemberIdentity>(
-    holders.map(({ identity }) => [identity.memberId, identity]),
-  );
+  const names = new TimelineNames();
+  for (const { identity } of holders) yield names.add(identity);
+  for (const { events = [] } of recorded)
+    for (const event of events) if (event.type === 'memberRemoved') yield names.add(event.member);
+  const entries = yield* mapInSteps(recorded, (entry) => names.rename(entry));
+  const firstMs = entries[0]?.atMs ?? nowMs;
+  const sinceMs = entries.length === retained.length ? (incompleteUntilMs ?? firstMs) : firstMs;
   const measured = new MeasuredPauses();
   const holes: Period[] = [];
   const absences = new Map<string | null, Absence[]>();
   const marks: MemberMark[] = [];
-  const loadsMs = loadTimes(entries, loadedAtMs);
+  const loads = loadsOf(entries, source);
   const downtimes: Downtime[] = [];
-  let nextLoad = 0;
-  let knownUntilMs = firstMs;
+  let knownUntilMs = sinceMs;
+  const passLoads = (untilMs: number): void => {
+    while (loads[0] !== undefined && loads[0].atMs <= untilMs) {
+      const { atMs, heardAtMs } = loads.shift() as Load;
+      marks.push({ atMs, kind: 'load', memberId: null, text: LOAD_TEXT });
+      const openUntilMs = measured.openUntilMs();
+      downtimes.push({ startMs: Math.min(knownUntilMs, atMs), endMs: heardAtMs, openUntilMs });
+    }
+  };
   for (const [index, entry] of entries.entries()) {
+    passLoads(entry.atMs);
     let formerEpoch = entry.groupEpoch;
     for (const event of entry.events ?? []) {
       if (event.type === 'epochBumped') formerEpoch--;
-      if (event.type === 'memberRemoved') identities.set(event.member.memberId, event.member);
       measured.read(event);
     }
     // A change of waits is no sign that tasks ran. It often records that their owner is silent.
     if (entry.cause !== 'waits changed') knownUntilMs = entry.atMs;
-    const nextMs = entries[index + 1]?.atMs ?? Number.POSITIVE_INFINITY;
-    for (
-      let endMs = loadsMs[nextLoad];
-      endMs !== undefined && endMs < nextMs;
-      endMs = loadsMs[++nextLoad]
-    )
-      if (endMs >= entry.atMs)
-        downtimes.push({ startMs: knownUntilMs, endMs, openUntilMs: measured.openUntilMs() });
     const previous = entries[index - 1] ?? entry;
     if (formerEpoch > previous.groupEpoch)
       holes.push({ startMs: previous.atMs, endMs: entry.atMs });
@@ -119,55 +119,49 @@ export function* surveyJournal(source: TimelineSource): Work<Survey> {
     for (const mark of marksOf(entry)) marks.push(mark);
     yield;
   }
+  passLoads(Number.POSITIVE_INFINITY);
   for (const pause of source.unrecorded) yield measured.add(pause);
-  for (const loadMs of loadsMs) {
-    const mark = { atMs: loadMs, kind: 'load', memberId: null, text: LOAD_TEXT } as const;
-    yield void marks.splice(marks.findLastIndex(({ atMs }) => atMs <= loadMs) + 1, 0, mark);
-  }
-  const names = new ProcessNames();
-  const processIds = new Map<string, string>();
-  for (const member of identities.values()) {
-    processIds.set(member.name, member.processId);
-    yield names.count(member.processId, member, baseName(member), 1);
-  }
   return {
     ...source,
     entries,
-    sinceMs: entries.length === retained.length ? (incompleteUntilMs ?? firstMs) : firstMs,
+    sinceMs,
     holes,
     holders,
     absences,
+    names,
     pauses: measured.byTask,
-    marks: mergeMarks(marks, identities),
-    beforeLoads: (task) =>
+    marks: mergeMarks(marks, names.identities),
+    downtimesOf: (task) =>
       downtimes.map(({ startMs, endMs, openUntilMs }) => ({
         startMs: openUntilMs.get(task) ?? startMs,
         endMs,
       })),
-    withProcessNames: (text) =>
-      text.replace(THREAD_NAME, (name) => {
-        const processId = processIds.get(name);
-        if (processId === undefined) return name;
-        // Successive processes can have a thread of this name, so it does not tell which one is meant.
-        return name.includes('#')
-          ? names.nameOf(processId)
-          : names.nameOf(processId).replace(/#[^#]*$/, '');
-      }),
-    processOf({ memberId, name }) {
-      const member = identities.get(memberId);
-      return member === undefined ? name : names.nameOf(member.processId);
-    },
   };
 }
 
-/** Returns the latest load and those that orderly stops have recorded, oldest first. */
-function loadTimes(entries: readonly JournalEntry[], latestMs: number | undefined): number[] {
-  const recordedMs = entries.map(
-    ({ events }) => events?.find((event) => event.type === 'coordinatorStopped')?.loadedAtMs,
-  );
-  return [...new Set([...recordedMs, latestMs])]
-    .filter((atMs) => atMs !== undefined)
-    .sort((a, b) => a - b);
+/**
+ * Returns the known loads of the group, oldest first. A load has no entry of its own if the group was
+ * empty, or under a release up to 0.10.0. Then only the instance knows it, and records it in an orderly stop.
+ */
+function loadsOf(entries: readonly JournalEntry[], { loadedAtMs, nowMs }: TimelineSource): Load[] {
+  const byTime = new Map<number, Load>();
+  const add = (atMs: number): Load => byTime.getOrInsert(atMs, { atMs, heardAtMs: atMs });
+  let latest: Load | undefined;
+  for (const { atMs, events = [] } of entries) {
+    for (const event of events) {
+      if (event.type === 'coordinatorStopped' && event.loadedAtMs) add(event.loadedAtMs);
+      if (event.type === 'membersHeard' && latest) latest.heardAtMs = atMs;
+      if (event.type !== 'coordinatorLoaded') continue;
+      latest = add(atMs);
+      latest.heardAtMs = Number.POSITIVE_INFINITY;
+    }
+  }
+  if (loadedAtMs !== undefined) add(loadedAtMs);
+  const loads = [...byTime.values()].sort((a, b) => a.atMs - b.atMs);
+  return loads.map(({ atMs, heardAtMs }, index) => ({
+    atMs,
+    heardAtMs: Math.min(heardAtMs, loads[index + 1]?.atMs ?? nowMs),
+  }));
 }
 
 export function overlaps(a: Period, b: Period): boolean {

@@ -147,12 +147,12 @@ describe('the timeline of a group', () => {
     // One task was restored while Headgate was down, and the other may have run all the time.
     expect(rowOf(timeline, '0_4').slice(1)).to.deep.equal([
       '5-60 pause incomplete',
-      '60-71 unknown',
-      '71-96 active orders-1',
+      '60-71.5 unknown',
+      '71.5-96 active orders-1',
     ]);
     expect(rowOf(timeline, '0_0').slice(1)).to.deep.equal([
-      '60.5-71 unknown',
-      '71-96 active orders-1',
+      '60.5-71.5 unknown',
+      '71.5-96 active orders-1',
     ]);
     expect(timeline.marks.at(-1)).to.include({ atMs: from + 71_000, kind: 'load' });
     await group.reload();
@@ -174,10 +174,96 @@ describe('the timeline of a group', () => {
     ]);
   });
 
+  describe('after several restarts of Headgate', () => {
+    const loadsOf = ({ marks, startMs }: Timeline): number[] =>
+      marks.filter(({ kind }) => kind === 'load').map(({ atMs }) => (atMs - startMs) / 1000);
+
+    it('keeps an orderly stop, a kill and a failover', async () => {
+      const { group, from } = await settled();
+      await group.run(10);
+      group.recorder.recordStop();
+      await group.restart(15);
+      await group.run(10);
+      // The group changes, so the later restarts hide only the time since then.
+      await group.join(3);
+      await group.run(10, { lag: 0 });
+      await group.restart(5);
+      await group.run(10);
+      await group.restart(10);
+      await group.run(10);
+      const timeline = await timelineOf(group, `from=${from}`);
+      expect(loadsOf(timeline)).to.deep.equal([25, 50, 70]);
+      expect(rowOf(timeline, '0_0')).to.deep.equal([
+        '0-10 active orders-1',
+        '10-27.5 unknown',
+        '27.5-42.5 active orders-1',
+        '42.5-52.5 unknown',
+        '52.5-72.5 unknown',
+        '72.5-80 active orders-1',
+      ]);
+    });
+
+    it('keeps a restart that is followed by an orderly stop during a restoration', async () => {
+      const { group, from } = await settled();
+      group.recorder.recordStop();
+      await group.restart(15);
+      await group.run(100);
+      await restore(group, 15, [0]);
+      group.recorder.recordStop();
+      await group.restart(5);
+      const timeline = await timelineOf(group, `from=${from}`);
+      expect(loadsOf(timeline)).to.deep.equal([15, 135]);
+      expect(rowOf(timeline)).to.include('0-17.5 unknown');
+    });
+
+    it('shows the time after a load as unknown until the members are heard', async () => {
+      const { group, from } = await settled();
+      group.recorder.recordStop();
+      await group.restart(15);
+      await group.harness.clock.advance(8_000);
+      const row = async () => rowOf(await timelineOf(group, `from=${from}`)).at(-1);
+      expect(await row()).to.equal('0-23 unknown');
+      await group.run(10);
+      expect(await row()).to.equal('25.5-33 active orders-2');
+    });
+
+    it('draws no downtime as active in a long series of crashes', async () => {
+      const { group, from } = await settled();
+      for (let crash = 0; crash < 110; crash++) {
+        await group.restart(5);
+        await group.run(3);
+      }
+      const parts = partsOf(await timelineOf(group, `from=${from}`));
+      const active = parts.filter(({ kind, endMs }) => kind === 'active' && endMs > from);
+      expect(active.map(({ startMs, endMs }) => endMs - startMs)).to.deep.equal([500]);
+    });
+
+    it('reads the loads that an earlier release recorded only when it stopped', async () => {
+      const { group, from } = await settled();
+      for (const seconds of [60, 60]) {
+        await group.run(seconds);
+        group.recorder.recordStop();
+        await group.restart(18);
+      }
+      await group.run(10);
+      const earlier = group.entries.filter(
+        ({ cause }) => cause !== 'coordinator loaded' && cause !== 'members heard',
+      );
+      group.entries.splice(0, Infinity, ...earlier);
+      expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
+        '0-60 active orders-2',
+        '60-78 unknown',
+        '78-138 active orders-2',
+        '138-156 unknown',
+        '156-166 active orders-2',
+      ]);
+    });
+  });
+
   describe('after an orderly stop of Headgate', () => {
     async function restart(group: RecordedGroup): Promise<void> {
       group.recorder.recordStop();
-      await group.reload(18);
+      await group.restart(18);
     }
 
     it('shows only the downtime of each restart as unknown', async () => {
@@ -190,10 +276,10 @@ describe('the timeline of a group', () => {
       const timeline = await timelineOf(group, `from=${from}`);
       expect(rowOf(timeline)).to.deep.equal([
         '0-420 active orders-2',
-        '420-438 unknown',
-        '438-498 active orders-2',
-        '498-516 unknown',
-        '516-526 active orders-2',
+        '420-440.5 unknown',
+        '440.5-498 active orders-2',
+        '498-518.5 unknown',
+        '518.5-526 active orders-2',
       ]);
       expect(timeline.marks.map(({ kind, atMs }) => [kind, atMs - from])).to.deep.equal([
         ['load', 438_000],
@@ -204,12 +290,12 @@ describe('the timeline of a group', () => {
     it('still shows the time before an earlier crash as unknown', async () => {
       const { group, from } = await settled();
       await group.run(30);
-      await group.reload(5);
+      await group.restart(5);
       await group.run(30);
       await restart(group);
       expect(rowOf(await timelineOf(group, `from=${from}`))).to.deep.equal([
-        '0-35 unknown',
-        '35-65 active orders-2',
+        '0-37.5 unknown',
+        '37.5-65 active orders-2',
         '65-83 unknown',
       ]);
     });
@@ -391,6 +477,37 @@ describe('the timeline of a group', () => {
         ).to.deep.equal(starts);
       }
     }
+  });
+
+  it('names a process in its marks and reasons as in its bars, if instances share a client id', async () => {
+    const group = await RecordedGroup.start({ numWarmupReplicas: 0 });
+    for (const n of [1, 2]) {
+      group.clientIds.set(n, 'svc-StreamThread-1-consumer');
+      await group.join(n);
+      await group.run(5);
+    }
+    await group.stop(2);
+    await group.run(5);
+    await group.stop(1);
+    const timeline = await timelineOf(group);
+    expect(timeline.marks.map(({ text }) => text)).to.deep.equal([
+      'svc#p1-t1 joined the group',
+      'svc#p2-t1 joined the group',
+      'svc#p2-t1 left the group',
+      'svc#p1-t1 left the group',
+    ]);
+    const [bar, pause] = partsOf(timeline, '0_0');
+    expect(bar?.process).to.equal('svc#p1');
+    expect(bar?.reasons).to.include('svc#p1-t1 was assigned task 0_0');
+    expect(pause?.reasons[0]).to.equal('svc#p1 left the group');
+    expect(JSON.stringify(timeline)).not.to.include('svc-t1');
+  });
+
+  it('rejects a rebalance that the journal does not have', async () => {
+    const { group, from } = await settled();
+    const error = await timelineOf(group, `rebalance=${from - 1}`).catch((cause) => cause);
+    expect(error).to.include({ status: 400 });
+    expect(error.message).to.include('expected the start of one of the group');
   });
 
   it('gives the threads of a process one mark', async () => {

@@ -19,6 +19,7 @@ import {
 } from '../../support/direct/direct-application.ts';
 import { extendedSuite } from '../../support/extended.ts';
 import { INSTANCE_HOSTS, InstanceSet } from '../../support/ha/instance-set.ts';
+import { expectRestartsOnTimeline } from '../../support/ha/restart-series.ts';
 import { HeadgateProcess } from '../../support/headgate-process.ts';
 import { waitForResponse } from '../../support/kafka/lag-api.ts';
 import { waitFor } from '../../support/wait-for.ts';
@@ -32,6 +33,8 @@ const TASKS = 6;
 const LONG_MS = 5_000;
 /** The tolerance for a pause whose start Headgate has not seen, or that outlasts Headgate. */
 const ADOPTED_MS = 15_000;
+/** The longest part of a gap in the output that a timeline may draw as active. */
+const HIDDEN_MS_MAX = 2_000;
 /** A task has twice the default acceptable recovery lag, and restores it in 13 s. */
 const STATE = { count: TASKS * 20_000, keys: 6_000, keyPrefix: 'state', now: true };
 const OPTIONS = { tasks: TASKS, restoreRate: 1_500, outputByTask: true };
@@ -386,6 +389,71 @@ const FAILOVER: Scenario = {
   },
 };
 
+/** Expects that no active part covers over `HIDDEN_MS_MAX` of a gap in its task's output. */
+async function expectNoHiddenGap(app: DirectApplication, { startMs, endMs, rows }: Timeline) {
+  const hidden: object[] = [];
+  expect(rows).to.have.length(TASKS);
+  for (const [partition, { task, parts }] of rows.entries()) {
+    const active = parts.filter(({ kind }) => kind === 'active');
+    const gaps = await longGaps(app, partition, startMs, endMs, HIDDEN_MS_MAX);
+    expect(gaps, `the gaps in the output of ${task}`).not.to.be.empty;
+    for (const gap of gaps) {
+      const coveredMs = active
+        .map((part) => Math.min(part.endMs, gap.endMs) - Math.max(part.startMs, gap.startMs))
+        .reduce((longest, ms) => Math.max(longest, ms), 0);
+      console.log(
+        `      ${app.id} ${task} at ${gap.startMs - startMs} ms: ${gap.endMs - gap.startMs} ms without output, of which ${coveredMs} ms are active`,
+      );
+      if (coveredMs > HIDDEN_MS_MAX) hidden.push({ task, gap, active });
+    }
+  }
+  expect(hidden).to.deep.equal([]);
+}
+
+const RESTARTS: Scenario = {
+  id: 'restarts',
+  title: 'keeps a SIGTERM, a kill and a failover, and draws none of their gaps as active',
+  options: {},
+  async run({ id, cluster }, unused) {
+    await unused.kill();
+    const flags = ['--upstream', cluster.brokers, '--set', `ha.name=${id}`];
+    const instances = await InstanceSet.create({ flags, hasBalancer: false });
+    try {
+      const [first, second] = INSTANCE_HOSTS;
+      await instances.start(first);
+      await instances.settled();
+      // The second instance starts only for the failover.
+      const bootstrap = `${instances.bootstrap},${instances.bootstrap.replace(first, second)}`;
+      const coordinator = { bootstrap, admin: instances.adminAddress(first) };
+      const options = { tasks: TASKS, outputByTask: true, config: withoutLibrary(bootstrap) };
+      const app = new DirectApplication(id, cluster, coordinator, options);
+      try {
+        await app.run('a', 'b');
+        await sleep(2 * LONG_MS);
+        await app.settled(2);
+        // A gap needs output before it.
+        const sinceMs = Date.now();
+        await sleep(LONG_MS);
+        await expectRestartsOnTimeline(instances, {
+          groupId: id,
+          sinceMs,
+          downtimeMs: LONG_MS,
+          async afterEach(readTimeline) {
+            await app.progresses();
+            await sleep(LONG_MS);
+            await expectNoHiddenGap(app, await readTimeline());
+          },
+        });
+        expect(app.events('uncaught')).to.deep.equal([]);
+      } finally {
+        await app.stop();
+      }
+    } finally {
+      await instances.destroy();
+    }
+  },
+};
+
 const QUIET: Scenario = {
   id: 'quiet',
   title: 'shows no pause for idle tasks, a backlog, a warm-up or a reload, with windows',
@@ -438,5 +506,9 @@ extendedSuite('the timeline of a real application', () => {
       fullStop('stop-eos', 'exactly-once, in-memory stores and two threads', inMemory),
     ];
     defineScenarios([...stops, RESTART, FAILOVER, QUIET], () => cluster());
+  });
+  describe('behind a gateway that is interrupted three times', function () {
+    this.timeout(600_000);
+    defineScenarios([RESTARTS], () => cluster());
   });
 });

@@ -1,5 +1,6 @@
 /** Chooses the period and the page of a group's timeline. */
 
+import { rebalanceTimeline } from '../../../history/rebalances.ts';
 import { replayOwnership } from '../../../history/timeline/ownership.ts';
 import { partsOf } from '../../../history/timeline/parts.ts';
 import {
@@ -85,14 +86,15 @@ function* rebalancePeriod(
   startedAtMs: number,
   { entries, pauses, sinceMs, nowMs }: Survey,
 ): Work<Period> {
-  if (startedAtMs > Math.max(nowMs, entries.at(-1)?.atMs ?? 0))
-    throw new HttpError(400, `Invalid rebalance "${startedAtMs}": expected a time in the past`);
   if (startedAtMs < sinceMs) return { startMs: startedAtMs, endMs: startedAtMs };
-  const end = entries.find(
-    ({ atMs, events }) =>
-      atMs >= startedAtMs && events?.some(({ type }) => type === 'rebalanceEnded'),
-  );
-  const rebalance = { startMs: startedAtMs, endMs: end?.atMs ?? nowMs };
+  const rebalances = yield* rebalanceTimeline(entries, nowMs);
+  const found = rebalances.find((each) => each.startedAtMs === startedAtMs);
+  if (found === undefined)
+    throw new HttpError(
+      400,
+      `Invalid rebalance "${startedAtMs}": expected the start of one of the group's rebalances`,
+    );
+  const rebalance = { startMs: startedAtMs, endMs: startedAtMs + found.durationMs };
   let { startMs, endMs } = rebalance;
   for (const byStart of pauses.values()) {
     for (const pause of byStart.values()) {
