@@ -21,6 +21,7 @@ const BATCH_SIZE = 4;
 const RUNS_OF_A_FAILURE = 3;
 /** JVMs that start all at once starve the brokers, and their first requests time out. */
 const START_INTERVAL_MS = 10_000;
+const TEXT_LENGTH_MAX = 2_000;
 const JVM_OPTIONS = ['-Dorg.slf4j.simpleLogger.showDateTime=true'];
 
 export type LifeSearch = {
@@ -60,6 +61,8 @@ export class LifePlayer {
     const outcomes = await Promise.all(
       gateways.map((gateway, index) => this.#playBoth(lives[index] as Life, servers, gateway)),
     );
+    // An interruption has killed these lives, and the process exits once its servers have stopped.
+    if (cleanUps.disposed) return new Promise(() => {});
     if (isOwn) await servers[Symbol.asyncDispose]();
     return outcomes;
   }
@@ -130,7 +133,8 @@ export async function searchLives(
 ): Promise<void> {
   const player = new LifePlayer(search);
   const deadlineMs = Date.now() + durationMs;
-  const shrunk = new Set<string>();
+  /** The first life with each kind of failure. One fault fails many lives, and shrinking takes longer than a life. */
+  const toShrink = new Map<string, { readonly life: Life; readonly failure: Finding }>();
   const replayFlags = ({ seed, steps }: Life) =>
     `--lives 1 --seed ${seed} --steps ${steps.map(({ number }) => number).join(',') || 0}${search.flags}`;
 
@@ -155,32 +159,26 @@ export async function searchLives(
 
   async function examine(whole: Life, failure: Finding): Promise<string | undefined> {
     const life = { ...whole, steps: whole.steps.filter(({ number }) => number <= failure.step) };
-    const heading = `Seed ${life.seed}, step ${failure.step}: ${signatureOf(failure)}. ${failure.text}`;
-    console.log(`${heading}\nRepeating it.`);
+    console.log(`${headingOf(life, failure)}\nRepeating it.`);
     const repeats = await fail(Array(RUNS_OF_A_FAILURE - 1).fill(life), failure);
     if (repeats.includes(false)) {
       console.log(`Seed ${life.seed} has not repeated its difference: ${replayFlags(life)}`);
       tally.count('lives with a difference that did not repeat');
       return undefined;
     }
-    const print = (each: Life) =>
-      console.log(
-        `FAILED ${heading}\n${describeLife(each)}\nreplay: npm run search -- ${replayFlags(each)}\n`,
-      );
-    print(life);
-    // One fault fails many lives, and shrinking takes longer than the life itself.
-    if (shrunk.has(signatureOf(failure))) return replayFlags(life);
-    shrunk.add(signatureOf(failure));
-    const shortest = await shrinkLife(life, async (lives) =>
-      Date.now() < deadlineMs ? fail(lives, failure) : [],
-    );
-    if (shortest !== life) print(shortest);
-    return replayFlags(shortest);
+    print(life, failure);
+    toShrink.getOrInsert(signatureOf(failure), { life, failure });
+    return replayFlags(life);
+  }
+
+  function print(life: Life, failure: Finding): void {
+    const replay = `replay: npm run search -- ${replayFlags(life)}`;
+    console.log(`FAILED ${headingOf(life, failure)}\n${describeLife(life)}\n${replay}\n`);
   }
 
   async function record(life: Life, outcome: Outcome): Promise<void> {
     if (outcome instanceof Error) {
-      console.log(`Seed ${life.seed} is an error. ${outcome.message.slice(0, 2_000)}`);
+      console.log(`Seed ${life.seed} is an error. ${outcome.message.slice(0, TEXT_LENGTH_MAX)}`);
       process.exitCode = 1;
       return tally.count('lives that are errors');
     }
@@ -210,4 +208,12 @@ export async function searchLives(
     }),
     work(livesOf(true), BATCH_SIZE),
   ]);
+  for (const { life, failure } of toShrink.values()) {
+    console.log(`Shrinking seed ${life.seed}.`);
+    print(await shrinkLife(life, (lives) => fail(lives, failure)), failure);
+  }
+}
+
+function headingOf({ seed }: Life, failure: Finding): string {
+  return `Seed ${seed}, step ${failure.step}: ${signatureOf(failure)}. ${failure.text.slice(0, TEXT_LENGTH_MAX)}`;
 }

@@ -4,7 +4,7 @@ import type { Life, Step } from './life.ts';
  * Removes steps from a failing life until it needs each one that is left. A life takes minutes, so
  * each round tries every single removal at the same time, and then all that have worked together.
  *
- * @param fail Returns for each of the lives whether it still fails. A missing answer counts as no.
+ * @param fail Returns for each of the lives whether it still fails.
  */
 export async function shrinkLife(
   life: Life,
