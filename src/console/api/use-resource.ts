@@ -12,6 +12,16 @@ export type Resource<Data> = {
 
 const RETRY_DELAY_MS = 3_000;
 
+/** Whether a request that failed with this status, or without a response, may succeed later. */
+export function isTemporary(status: number | undefined): boolean {
+  return status === undefined || status === 429 || status >= 500;
+}
+
+/** Whether a response's status says that a parameter is invalid, or names something unknown. */
+export function isBadLink(status: number | undefined): boolean {
+  return status === 400 || status === 404;
+}
+
 /** Fetches a route, and fetches it again after each change. At most one request is in flight. */
 export function useResource<Name extends keyof Responses>(
   route: Name,
@@ -41,7 +51,7 @@ export function useResource<Name extends keyof Responses>(
         changed = false;
         const { data, error, status } = await request<Responses[Name]>(url, signal);
         if (signal.aborted) return;
-        const isRetriable = status === undefined || status === 429 || status >= 500;
+        const isRetriable = isTemporary(status);
         if (!isRetriable) last = data;
         setState({ url, data: last, error, status });
         if (changed) continue;
