@@ -74,6 +74,7 @@ describe('groups why --follow with default settings', function () {
       await owner.stop();
       await waitFor('the leave', async () => (await member.leave()).errorCode === 0);
       await printed('"cause":"leave"');
+      await printed('"cause":"members heard"');
       const io = new FakeIo();
       await io.run(...why);
       const lines = follower.output.trimEnd().split('\n');
