@@ -13,7 +13,7 @@ import {
 } from './browser.ts';
 import { COUNT_TOPOLOGY, withServer } from './console-server.ts';
 
-const DAY_MS = 86_400_000;
+const LIVE_VIEW = 'Show the live view';
 
 describe('console timeline', () => {
   let page: Page;
@@ -49,20 +49,34 @@ describe('console timeline', () => {
     await link(page, '1 h').click();
     await page.locator('a[aria-current=true]', { hasText: '1 h' }).waitFor();
     await see(details(), reason);
-
-    // The present period has moved on, as if the link were opened a day later.
-    const startMs = Number(/part=pause-(\d+)/.exec(page.url())?.[1]);
-    await page.route(/api\/timeline\?(?!.*\bto=)/, async (route) => {
-      const timeline: Timeline = await (await route.fetch()).json();
-      const rows = timeline.rows.map(({ task }) => ({ task, parts: [] }));
-      const period = { startMs: startMs + DAY_MS, endMs: startMs + DAY_MS + 3_600_000 };
-      await route.fulfill({ json: { ...timeline, ...period, rows } });
-    });
-    await page.reload();
-    await see(details(), reason);
-    expect(page.url()).to.include(`to=${startMs + 1_800_000}`);
     await page.keyboard.press('Escape');
     await expectCount(details(), 0);
+  });
+
+  it('stays live when its period has passed the selection, and links to that selection', async () => {
+    const group = await server.group('orders').grow('alpha', 'beta');
+    await page.goto(server.url('/#/groups/orders/timeline?minutes=5'));
+    await page.getByRole('button', { name: /^0_11: Paused/ }).click();
+    await details().waitFor();
+    const url = page.url();
+
+    // From now on, a period that ends at the present begins after the selection.
+    const startMs = Date.now();
+    await page.route(/api\/timeline\?(?!.*\bto=)/, (route) =>
+      route.continue({ url: `${route.request().url()}&from=${startMs}` }),
+    );
+    await group.members.pop()?.leave();
+    await see(page, 'The selected part of task 0_11 is before this period');
+    await see(page.getByLabel('Pauses'), 'beta left the group');
+    expect(page.url()).to.equal(url);
+
+    await link(page, 'Show its period').click();
+    await details().waitFor();
+    await see(page, 'This period does not follow the present');
+    await expectAccessible(page, 'timeline-fixed');
+    await link(page, LIVE_VIEW).click();
+    await see(page.getByLabel('Pauses'), 'beta left the group');
+    expect(page.url()).to.match(/timeline$/);
   });
 
   it('gives a figure for the brief pauses of a drain, and knows the time until a stop', async () => {
@@ -124,13 +138,21 @@ describe('console timeline', () => {
     await expectAccessible(page, 'timeline-load');
   });
 
-  it('explains an invalid period, and one without entries', async () => {
+  it('explains an invalid period, and one without entries, and offers the live view', async () => {
     await server.group('orders').grow('alpha');
-    await page.goto(server.url('/#/groups/orders/timeline?to=noon'));
-    await see(page.getByRole('alert'), 'Invalid to "noon"');
-    await page.goto(server.url('/#/groups/orders/timeline?from=1&to=2'));
-    await see(page, 'The journal has no entries for this period');
-    await expectCount(page.getByLabel('Tasks over time'), 0);
+    for (const [query, text] of Object.entries({
+      'to=noon': 'Invalid to "noon"',
+      'minutes=0': 'Invalid minutes "0"',
+      [`rebalance=${Date.now() + 1}`]: "expected the start of one of the group's rebalances",
+      'rebalance=1': 'The journal has no entries for this period',
+      'from=1&to=2': 'The journal has no entries for this period',
+    })) {
+      await page.goto(server.url(`/#/groups/orders/timeline?${query}`));
+      await see(page, text);
+      await expectCount(page.getByLabel('Tasks over time'), 0);
+      await link(page, LIVE_VIEW).click();
+      await page.getByLabel('Tasks over time').waitFor();
+    }
     await page.goto(server.url('/#/groups/orders/timeline?task=0_0&part=pause-9999999999999'));
     await see(page, 'The selected part of task 0_0 is not on this timeline');
   });

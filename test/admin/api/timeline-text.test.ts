@@ -3,6 +3,11 @@ import type { Finding, GroupVerdict } from '../../../src/admin/api/types.ts';
 import { noPauseText, rangeText } from '../../../src/console/views/timeline/part-text.ts';
 import type { TimelinePart } from '../../../src/history/timeline/types.ts';
 
+const PERIOD = {
+  startMs: new Date(2020, 0, 2, 9).getTime(),
+  endMs: new Date(2020, 0, 2, 10).getTime(),
+};
+
 describe('the summary of a timeline', () => {
   const pause = (endMs: number, accuracy: TimelinePart['accuracy']): TimelinePart => ({
     kind: 'pause',
@@ -46,6 +51,15 @@ describe('the summary of a timeline', () => {
     ]);
   });
 
+  it('does not deny the pauses of other pages', () => {
+    const page = { ...PERIOD, rows: [{ task: '0_50', parts: [] }], taskCount: 51 };
+    const diagnosis = { severity: 'info', headline: '', findings: [] } as const;
+    for (const verdict of ['Healthy', 'Stalled'] as const)
+      expect(noPauseText({ verdict, diagnosis }, page)).to.equal(
+        'Headgate measured no pause of a second or more for the tasks on this page. The Lag tab shows tasks that stall.',
+      );
+  });
+
   it('does not deny a pause below a headline that names one', () => {
     const text = (verdict: GroupVerdict, ...kinds: Finding['kind'][]): string =>
       noPauseText(
@@ -57,7 +71,7 @@ describe('the summary of a timeline', () => {
             findings: kinds.map((kind) => ({ kind }) as Finding),
           },
         },
-        { startMs: new Date(2020, 0, 2, 9).getTime(), endMs: new Date(2020, 0, 2, 10).getTime() },
+        { ...PERIOD, rows: [], taskCount: 0 },
       );
     expect(text('Healthy'))
       .to.match(/^Headgate measured no change of owner or restoration/)

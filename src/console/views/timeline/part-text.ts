@@ -1,5 +1,5 @@
 import type { OverviewResponse } from '../../../admin/api/types.ts';
-import type { Period, TimelineMark, TimelinePart } from '../../../history/timeline/types.ts';
+import type { Timeline, TimelineMark, TimelinePart } from '../../../history/timeline/types.ts';
 import { formatDuration, formatTime } from '../../lib/format.ts';
 
 /** Most of a shorter pause is the client's own work, which Headgate does not see. */
@@ -64,8 +64,10 @@ export function rangeText(parts: readonly TimelinePart[]): string {
 /** Says that no pause was measured. Tasks can stand still in other ways, which the headline then names. */
 export function noPauseText(
   { verdict, diagnosis }: Pick<OverviewResponse, 'verdict' | 'diagnosis'>,
-  { startMs, endMs }: Period,
+  { startMs, endMs, rows, taskCount }: Omit<Timeline, 'marks' | 'markCount'>,
 ): string {
+  if (rows.length < taskCount)
+    return 'Headgate measured no pause of a second or more for the tasks on this page. The Lag tab shows tasks that stall.';
   const standsStill =
     verdict === 'Stalled' ||
     verdict === 'Stopped' ||

@@ -1,9 +1,10 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Timeline, TimelinePart } from '../../../history/timeline/types.ts';
+import type { Period, Timeline, TimelinePart } from '../../../history/timeline/types.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { EmptyState } from '../../components/empty-state.tsx';
+import { LiveViewLink } from '../../components/live-view-link.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { Pager, usePage } from '../../components/pager.tsx';
 import { TaskLink } from '../../components/task-link.tsx';
@@ -39,6 +40,8 @@ const KEYS = {
 };
 const DEFAULT_MINUTES = '15';
 const CAUSES_MAX = 5;
+/** The id of a part has only its start, so its link shows this much time on either side. */
+const PASSED_MARGIN_MS = 150_000;
 
 export function TimelineView({ group }: ViewProps): JSX.Element {
   const { groupId } = group;
@@ -51,19 +54,16 @@ export function TimelineView({ group }: ViewProps): JSX.Element {
   const row = data?.rows.find((each) => each.task === task);
   const selected = findPart(row?.parts ?? [], part);
   const isMissing = data !== undefined && task !== '' && part !== '' && selected === undefined;
-  // A period that ends at the present moves on, so it is fixed around a selection that it has passed.
-  const isPassed = isMissing && !(from || to || rebalance) && startMsOf(part) < data.startMs;
   const isOnOtherPage =
     isMissing && !row && data.rows.length < data.taskCount && addedTask !== task;
   useEffect(() => {
-    if (isPassed)
-      setParameters({ to: startMsOf(part) + (Number(minutes ?? DEFAULT_MINUTES) * 60_000) / 2 });
-    else if (isOnOtherPage) setAddedTask(task);
-  }, [isPassed, isOnOtherPage, task, part, minutes]);
+    if (isOnOtherPage) setAddedTask(task);
+  }, [isOnOtherPage, task]);
   // The pager stays while a page loads, so that it keeps the focus.
   const taskCount = useRef(0);
   taskCount.current = resource.data?.taskCount ?? taskCount.current;
   const pager = usePage('page', taskCount.current);
+  const isFixed = Boolean(to || rebalance);
   const current = from ?? to ?? rebalance ?? minutes ?? DEFAULT_MINUTES;
   const periods = (
     <nav class="segments" aria-label="Period">
@@ -81,17 +81,20 @@ export function TimelineView({ group }: ViewProps): JSX.Element {
   return (
     <>
       <Card title="Timeline" actions={periods}>
-        <Loaded resource={resource}>
+        <Loaded resource={resource} isLinked>
           {(timeline) =>
             timeline.notice ? (
-              <EmptyState title={timeline.notice} />
+              <EmptyState title={timeline.notice}>{isFixed && <LiveViewLink />}</EmptyState>
             ) : (
               <>
-                <Causes timeline={timeline} group={group} />
-                {isMissing && !isPassed && !isOnOtherPage && (
-                  <p class="causes muted">
-                    <Text>{`The selected part of task ${task} is not on this timeline.`}</Text>
+                {isFixed && (
+                  <p class="causes row">
+                    <span>This period does not follow the present.</span> <LiveViewLink />
                   </p>
+                )}
+                <Causes timeline={timeline} group={group} />
+                {isMissing && !isOnOtherPage && (
+                  <MissingPart task={task} part={part} period={timeline} />
                 )}
                 <TimelineChart timeline={timeline} selected={selected} />
               </>
@@ -104,6 +107,34 @@ export function TimelineView({ group }: ViewProps): JSX.Element {
       {selected && <PartDetails task={task} part={selected} />}
     </>
   );
+}
+
+/** A live period moves on, so it passes every selection in time. */
+function MissingPart({
+  task,
+  part,
+  period,
+}: {
+  readonly task: string;
+  readonly part: string;
+  readonly period: Period;
+}): JSX.Element {
+  const startMs = startMsOf(part);
+  const isPassed = startMs < period.startMs;
+  return (
+    <p class="causes row muted">
+      <Text>{`The selected part of task ${task} is ${isPassed ? 'before this period' : 'not on this timeline'}.`}</Text>
+      {isPassed && (
+        <a href={periodHref({ startMs, endMs: startMs }, PASSED_MARGIN_MS)}>Show its period</a>
+      )}
+    </p>
+  );
+}
+
+/** Links to a fixed period, and keeps the selection. */
+function periodHref({ startMs, endMs }: Period, marginMs: number): string {
+  const period = { from: Math.max(0, startMs - marginMs), to: endMs + marginMs };
+  return hrefWith({ ...period, rebalance: undefined, minutes: undefined, page: undefined });
 }
 
 /** Groups pauses by their cause, the longest first. */
@@ -213,13 +244,6 @@ function PartDetails({
   };
   useShortcut('Escape', close);
   const marginMs = Math.max(5_000, Math.round(durationOf(part) / 2));
-  const zoom = {
-    from: Math.max(0, part.startMs - marginMs),
-    to: part.endMs + marginMs,
-    rebalance: undefined,
-    minutes: undefined,
-    page: undefined,
-  };
   return (
     <section class="card padded lines part-details" aria-label="Selected part" aria-live="polite">
       <div class="row">
@@ -230,7 +254,7 @@ function PartDetails({
         <span class="muted">
           <Time atMs={part.startMs} /> to <Time atMs={part.endMs} />
         </span>
-        <a href={hrefWith(zoom)}>Zoom in</a>
+        <a href={periodHref(part, marginMs)}>Zoom in</a>
         <button type="button" class="link" onClick={close}>
           Close
         </button>
