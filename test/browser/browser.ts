@@ -80,6 +80,37 @@ export async function expectCount(locator: Locator, count: number): Promise<void
   );
 }
 
+/** Waits until the whole of an element is in the window, with its center covered by nothing. */
+export async function expectInView(page: Page, selector: string): Promise<void> {
+  const findProblem = `(() => {
+    const element = document.querySelector(${JSON.stringify(selector)});
+    if (!element) return 'It does not exist';
+    const { x, y, width, height } = element.getBoundingClientRect();
+    const name = element.textContent.slice(0, 40);
+    if (x < -1 || y < -1 || x + width > innerWidth + 1 || y + height > innerHeight + 1)
+      return name + ' is outside the window';
+    // The parts of a chart overlap each other.
+    const owner = element.closest('svg') ?? element;
+    const isOnTop = owner.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+    return isOnTop ? '' : name + ' is covered';
+  })()`;
+  let problem = '';
+  await waitFor(
+    `${selector} to be in view`,
+    async () => {
+      problem = await page.evaluate<string>(findProblem);
+      return problem === '' || undefined;
+    },
+    { details: () => problem },
+  );
+}
+
+/** Returns the size in pixels at which the smallest of these texts of a diagram is drawn. */
+export function smallestFontPx(page: Page, selector: string): Promise<number> {
+  return page.evaluate(`Math.min(...Array.from(document.querySelectorAll('${selector}'),
+    (text) => text.getAttribute('font-size') * text.getScreenCTM().a))`);
+}
+
 /** Checks a view on a desktop and on a phone, where the page must not scroll sideways. */
 export async function expectAccessibleAtBothWidths(page: Page, name: string): Promise<void> {
   await page.setViewportSize({ width: 390, height: 800 });

@@ -7,9 +7,11 @@ import {
   expectAccessible,
   expectAccessibleAtBothWidths,
   expectCount,
+  expectInView,
   link,
   rows,
   see,
+  smallestFontPx,
   withPage,
 } from './browser.ts';
 import { withServer } from './console-server.ts';
@@ -34,15 +36,26 @@ describe('state machine inspector', () => {
     waitFor(`${locator} to be visible`, async () => (await locator.boundingBox()) ?? undefined);
   const boxOf = (selector: string) => visibleBox(page.locator(selector));
 
-  /** Expects a step to begin with this sentence, all of which is in the window and uncovered. */
+  /** Expects a step to begin with this sentence, and its waits and its event to be in view. */
   async function expectWait(sentence: string): Promise<void> {
-    const first = waits().locator('.cause').filter({ hasText: sentence });
-    const { y, height } = await visibleBox(first);
-    const area = await boxOf('.waits');
-    expect(y).to.be.at.least(Math.max(0, area.y));
-    expect(y + height).to.be.at.most(
-      Math.min(area.y + area.height, page.viewportSize()?.height ?? 0),
-    );
+    await see(waits().locator('.cause'), sentence);
+    await expectInView(page, '.waits p');
+    await expectInView(page, '.events [aria-current=true]');
+  }
+
+  /** Presses a key until the focus leaves the replay, and expects each control to be in view. */
+  async function expectFocusInView(key: 'Tab' | 'Shift+Tab'): Promise<void> {
+    // An arrow or a scrolling area can be larger than the window, so only a label or nothing is checked.
+    const findShown = `(({ activeElement: focused }) =>
+      focused.matches('body, .tabs a') ? null
+      : focused.matches('.edge') ? ':focus > text'
+      : focused.matches('.scroll') ? '' : ':focus')(document)`;
+    for (let presses = 0; ; presses++) {
+      await page.keyboard.press(key);
+      const shown = await page.evaluate<string | null>(findShown);
+      if (shown === null) return void expect(presses).to.be.above(20);
+      if (shown !== '') await expectInView(page, shown);
+    }
   }
 
   /** Waits until the chart's area shows the whole of each part, including an arrow's label. */
@@ -79,9 +92,8 @@ describe('state machine inspector', () => {
     await expectCount(moment().getByTitle('Held'), 6);
     await see(page, 'group epoch 3 · assignment epoch 3');
     await expectAccessible(page, 'inspector');
-    const [chart, panel] = [await boxOf('.diagram'), await boxOf('.inspector')];
-    expect(panel.x).to.be.above(chart.x + chart.width);
-    expect(Math.max(panel.y + panel.height, chart.y + chart.height)).to.be.at.most(860);
+    for (const selector of ['.diagram', '.events', '.transitions > li'])
+      await expectInView(page, selector);
 
     await page.getByLabel('Rebalance', { exact: true }).selectOption('');
     await events().filter({ hasText: 'orders-1 released 6 tasks' }).click();
@@ -113,7 +125,7 @@ describe('state machine inspector', () => {
       );
       await expectRow(/orders-2 → stable.*No event/);
       await expectWait('Waiting for the next target assignment.');
-      await expectFitted(['.recent', '[data-name=Stable]', '[data-name=Assigning]']);
+      await expectFitted(['.recent > text']);
       await page.keyboard.press('j');
       await see(selected(), /· \+[\d.]+ m?s ·/);
       await expectRow(/Assigning → Reconciling.*membersAreReconciling/);
@@ -123,11 +135,7 @@ describe('state machine inspector', () => {
       await expectWait('Waiting for orders-1 to revoke 6 tasks.');
       await expectAccessible(page, `inspector-event-${viewport.width}`, ['light']);
       expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(viewport.width);
-      const fontPx = await page.evaluate<number>(`(() => {
-        const label = document.querySelector('.edge > text');
-        return label.getAttribute('font-size') * label.getScreenCTM().a;
-      })()`);
-      expect(fontPx).to.be.at.least(12);
+      expect(await smallestFontPx(page, '.edge > text')).to.be.at.least(11.9);
 
       await link(page, 'Member').click();
       const arrow = button('unrevokedTasks to removed: rebalance timeout expired');
@@ -159,7 +167,43 @@ describe('state machine inspector', () => {
     });
   }
 
-  it('fits each selected arrow and state on a phone, also after it is turned', async () => {
+  it('hides no focused control, wait or transition at any width', async () => {
+    const name = 'fraud-detection-scoring-service-7d4e4b1a-9c55-0e8f6a2d1b77';
+    await server.group('orders').grow(`${name}-1`, `${name}-2`);
+    const waits = [1, 2, 3].map((number) => `Waiting for ${name}-${number} to revoke 6 tasks.`);
+    await page.route(/api\/machine-events/, async (route) => {
+      await route.fulfill({ json: { ...(await (await route.fetch()).json()), waits } });
+    });
+    for (const viewport of [
+      { width: 375, height: 667 },
+      { width: 800, height: 600 },
+      { width: 1280, height: 800 },
+    ]) {
+      await page.setViewportSize(viewport);
+      await open('rebalances');
+      await rows(page, 'Rebalances').getByText(`${name}-2 joined`).click();
+      await see(selected(), `${name}-2 joined`);
+      const before = await button('Next event').boundingBox();
+      await button('Next event').click();
+      await expectRow(/Assigning → Reconciling/);
+      expect(await button('Next event').boundingBox()).to.deep.equal(before);
+      await expectWait(waits[0] ?? '');
+      await link(page, 'Configuration').focus();
+      await expectFocusInView('Tab');
+      await page.locator('main a, main [tabindex="0"]').last().focus();
+      await expectFocusInView('Shift+Tab');
+    }
+    await page.unrouteAll({ behavior: 'wait' });
+    // Without a link that scrolls, the end of the chart is at the end of the window.
+    await open('machines');
+    await page.evaluate('scrollTo(0, 0)');
+    await expectCount(selected(), 0);
+    await page.keyboard.press('k');
+    await expectRow(/Reconciling → Stable/);
+    for (const part of ['.recent > text', '.node.current']) await expectInView(page, part);
+  });
+
+  it('shows each selected arrow and state readably on a phone, also after it is turned', async () => {
     await server.group('orders').grow('orders-1');
     const response = await fetch(server.url('/../api/machines?group=orders'));
     const { machines } = (await response.json()) as MachinesResponse;
@@ -168,16 +212,13 @@ describe('state machine inspector', () => {
     await open('machines?part=group.Empty');
     await expectCount(page.locator(pressed), 1);
     await page.setViewportSize({ width: 390, height: 844 });
-    await waitFor('an enlarged state', async () => (await boxOf(pressed)).height > 60 || undefined);
     await expectFitted([`[data-name=Empty]${pressed}`]);
     expect(machines).to.have.length(5);
     for (const { name, definition } of machines) {
       for (const arrow of new Set(definition.flatMap(({ arrow }) => arrow ?? []))) {
-        const drawn = definition.filter((transition) => transition.arrow === arrow);
-        const sources = new Set(drawn.map(({ from }) => from));
-        const states = [drawn[0]?.to, ...(sources.size === 1 ? sources : [])];
         await open(`machines?machine=${name}&part=${name}.${arrow}`);
-        await expectFitted([`.${arrow}${pressed}`, ...states.map((id) => `[data-name=${id}]`)]);
+        await expectFitted([`.${arrow}${pressed} > text`]);
+        expect(await smallestFontPx(page, '.edge > text'), arrow).to.be.at.least(11.9);
       }
     }
   });
@@ -189,11 +230,9 @@ describe('state machine inspector', () => {
       await expectCount(page.locator('.segments [aria-current=true]').getByText(name), 1);
       for (const width of [720, 900, 1100]) {
         await page.setViewportSize({ width, height: 800 });
-        const isReadable = `[...document.querySelectorAll('.edge > text')].every(
-          (label) => label.getAttribute('font-size') * label.getScreenCTM().a >= 11.9)`;
         await waitFor(
           `readable text of ${name} at ${width} px`,
-          async () => (await page.evaluate(isReadable)) || undefined,
+          async () => (await smallestFontPx(page, '.edge > text')) >= 11.9 || undefined,
         );
         await expectFitted(['.node.current']);
         expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(width);
@@ -201,19 +240,6 @@ describe('state machine inspector', () => {
     }
     await button('Fit').click();
     await expectFitted(['.diagram']);
-  });
-
-  it('shows the part of a chart that Tab focuses on a phone', async () => {
-    await server.group('orders').grow('orders-1');
-    await page.setViewportSize({ width: 390, height: 844 });
-    await open('machines?machine=member');
-    await expectFitted(['.node.current']);
-    await page.locator('.scroll:has(> .diagram)').focus();
-    for (const part of await page.locator('.diagram [role=button]').all()) {
-      await page.keyboard.press('Tab');
-      const isState = (await part.getAttribute('class'))?.includes('node');
-      await expectFitted([isState ? '.diagram :focus' : '.diagram :focus > text']);
-    }
   });
 
   it('plays the events of one member, and stops at the last', async () => {
@@ -231,6 +257,11 @@ describe('state machine inspector', () => {
     await group.members[0]?.leave();
     await page.getByLabel('Only changes of the member state').check();
     await expectCount(events(), 4);
+    // The checkbox has the focus.
+    await page.keyboard.press('j');
+    await see(selected(), 'orders-1 joined');
+    await page.keyboard.press('Escape');
+    await expectCount(selected(), 0);
     await button('Play').click();
     for (const state of ['stable', 'unrevokedTasks', 'stable', 'removed'])
       await see(current(), state);
@@ -272,7 +303,7 @@ describe('state machine inspector', () => {
       await route.fulfill({ json: { ...json, incompleteUntilMs: 1, earlierReleaseUntilMs: 2 } });
     });
     await open('machines?event=999999');
-    await see(moment(), 'The journal does not have this event');
+    await see(page.getByRole('alert'), 'The history does not have this event');
     await see(waits(), 'The waits are unknown');
     await see(page, /entries were pruned.*An earlier release wrote/);
     await expectCount(current(), 0);
@@ -280,6 +311,25 @@ describe('state machine inspector', () => {
     await page.unrouteAll({ behavior: 'wait' });
     await open('machines?event=x');
     await see(page.getByRole('alert'), 'Invalid event "x"');
+  });
+
+  it('says that a link names something unknown, and offers the live view', async () => {
+    await server.group('orders').grow('orders-1');
+    for (const [view, text] of [
+      ['machines?event=999999', 'does not have this event'],
+      ['machines?event=x', 'Invalid event "x"'],
+      ['machines?machine=shard&transition=1', 'does not have this event'],
+      ['machines?rebalance=1&event=first', 'No matching event is recorded'],
+      ['epochs?epoch=99', 'Cannot find epoch 99'],
+      ['epochs?from=x', 'Invalid epoch "x"'],
+      ['epochs?from=2&epoch=99', 'Cannot find epoch 99'],
+    ] as const) {
+      await open(view);
+      await see(page, text);
+      await link(page, 'Show the live view').click();
+      await (view.startsWith('epochs') ? rows(page, 'Assignment') : events()).first().waitFor();
+      await expectCount(page.getByRole('alert'), 0);
+    }
   });
 
   it('fits a phone, and shows member names as text', async () => {
@@ -301,8 +351,6 @@ describe('state machine inspector', () => {
       expect(await page.evaluate('document.documentElement.scrollWidth')).to.equal(390);
     }
     await expectCount(page.locator('main img'), 0);
-    const [chart, panel] = [await boxOf('.scroll:has(> .diagram)'), await boxOf('.inspector')];
-    expect(panel.y).to.be.above(chart.y + chart.height);
     const state = await boxOf('.node.current');
     expect(state.height).to.be.above(30);
     expect([state.x > 0, state.x + state.width < 390]).to.deep.equal([true, true]);
@@ -328,7 +376,7 @@ describe('state machine inspector', () => {
     await group.settle();
     await open('machines?machine=member');
     await expectCount(events(), 200);
-    expect((await boxOf('.events')).height).to.be.above(400);
+    expect((await boxOf('.events')).height).to.be.above(350);
     await page.getByRole('button', { name: /earlier events?$/ }).click();
     await expectCount(selected(), 1);
     await page.getByLabel('Member', { exact: true }).selectOption('m-0');

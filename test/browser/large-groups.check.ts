@@ -3,7 +3,16 @@ import type { Page } from 'playwright-core';
 import { describeTopology, type Pipeline } from '../../src/cli/demo/descriptions.ts';
 import { createTopics } from '../support/server/open-coordinator.ts';
 import { waitFor } from '../support/wait-for.ts';
-import { expectAccessibleAtBothWidths, expectCount, link, rows, see, withPage } from './browser.ts';
+import {
+  expectAccessible,
+  expectAccessibleAtBothWidths,
+  expectCount,
+  link,
+  rows,
+  see,
+  smallestFontPx,
+  withPage,
+} from './browser.ts';
 import { withServer } from './console-server.ts';
 
 const TOPICS = Array.from({ length: 12 }, (_, index) => `payments-region-${index}`);
@@ -81,6 +90,9 @@ describe('console with 12 subtopologies', () => {
     await expectCount(rows(page, 'Topology versions'), 2);
     await see(page.getByLabel('Topology changes'), 'Added store <b>sums-9');
     await see(page.getByLabel('Topology changes'), 'stores: totals-9 → <b>sums-9');
+    expect(await smallestFontPx(page, '.node > text')).to.be.at.least(11.9);
+    await expectAccessible(page, 'topology-wide', ['light']);
+    await page.getByRole('button', { name: 'Fit' }).click();
 
     const focused = page.locator('.match.focused');
     const expectReadable = (text: string) =>

@@ -11,12 +11,14 @@ import {
   expectAccessible,
   expectAccessibleAtBothWidths,
   expectCount,
+  expectInView,
   link,
   rows,
   see,
   withPage,
 } from './browser.ts';
 import { withServer } from './console-server.ts';
+import type { ScriptedGroup } from './scripted-group.ts';
 
 describe('the sandbox in the console', () => {
   let page: Page;
@@ -286,9 +288,9 @@ describe('the sandbox in the console', () => {
     let posted: string[];
 
     /** Opens a sandbox of six processes that refuses to drain the last one. Its events are real. */
-    async function open(width: number): Promise<void> {
+    async function open(width: number): Promise<ScriptedGroup> {
       const names = [1, 2, 3, 4, 5, 6].map((number) => `sandbox-${number}`);
-      await server.group('sandbox').grow(...names.slice(0, 3));
+      const group = await server.group('sandbox').grow(...names.slice(0, 3));
       const statuses = new Map<string, ProcessStatus>();
       const after = { stop: 'stopped', kill: 'killed', freeze: 'frozen' } as const;
       const chart = {
@@ -313,9 +315,13 @@ describe('the sandbox in the console', () => {
         return route.fulfill({ json });
       });
       await page.route(/api\/sandbox\/\w+$/, (route) => {
-        const action = route.request().url().split('/').at(-1) as keyof typeof after | 'drain';
+        const action = route.request().url().split('/').at(-1) as
+          | keyof typeof after
+          | 'drain'
+          | 'start';
         const { process } = route.request().postDataJSON() as { process: string };
-        posted.push(`${action} ${process}`);
+        posted.push(action === 'start' ? action : `${action} ${process}`);
+        if (action === 'start') return route.fulfill({ json: {} });
         if (action !== 'drain') statuses.set(process, after[action]);
         else if (process === names.at(-1))
           return route.fulfill({ status: 409, json: { error: 'The drain is refused' } });
@@ -323,6 +329,7 @@ describe('the sandbox in the console', () => {
       });
       await page.setViewportSize({ width, height: 800 });
       await page.goto(server.url('/#/sandbox'));
+      return group;
     }
 
     const until = (what: string, script: string) =>
@@ -332,9 +339,15 @@ describe('the sandbox in the console', () => {
       await open(900);
       await button('Stop sandbox-1').dblclick();
       await button('Freeze sandbox-2').dblclick();
+      await button('Start a process').dblclick();
       await press('Kill sandbox-3');
       await see(page, /^killed$/);
-      expect(posted).to.deep.equal(['stop sandbox-1', 'freeze sandbox-2', 'kill sandbox-3']);
+      expect(posted).to.deep.equal([
+        'stop sandbox-1',
+        'freeze sandbox-2',
+        'start',
+        'kill sandbox-3',
+      ]);
     });
 
     it('keeps the focus in the row of a process, and shows a refusal in the window', async () => {
@@ -377,6 +390,8 @@ describe('the sandbox in the console', () => {
         await page.keyboard.press(key);
         await see(selected(), new RegExp(`^${number}$`));
       }
+      await see(page.getByRole('region', { name: 'Waits' }), /^Waiting for /);
+      await expectInView(page, '.waits');
 
       const count = await events().count();
       await link(page.getByLabel('Selected moment'), 'sandbox-1').click();
@@ -384,6 +399,31 @@ describe('the sandbox in the console', () => {
       await expectAccessible(page, 'sandbox-filter-1280', ['light']);
       await press('Show all');
       await expectCount(events(), count);
+
+      for (const [event, text] of [
+        ['abc', 'Invalid event "abc"'],
+        ['999999', 'does not have this event'],
+      ] as const) {
+        await page.goto(server.url(`/#/sandbox?event=${event}`));
+        await see(page.getByRole('alert'), text);
+        await link(page, 'Show the live view').click();
+        await expectCount(page.getByRole('alert'), 0);
+        await expectCount(events(), count);
+      }
+    });
+
+    it('invites to start a process when its group is gone, and keeps its link', async () => {
+      const group = await open(1280);
+      for (const member of group.members) await member.leave();
+      await server.connection().request('DeleteGroups', { groupsNames: ['sandbox'] });
+      await see(page, 'Start a process to create it again');
+      await expectCount(page.getByRole('alert').or(link(page, 'Timeline')), 0);
+      await expectAccessible(page, 'sandbox-empty', ['light']);
+      await page.keyboard.press('g');
+      await see(page, 'No groups yet');
+      await link(page, 'Open the sandbox').click();
+      await server.group('sandbox').grow('sandbox-4');
+      await see(events(), 'sandbox-4 joined');
     });
   });
 

@@ -20,7 +20,7 @@ const ATTRIBUTES = [
 ];
 const MARGIN = 16;
 const ZOOM_STEP = 1.5;
-const ZOOM_MAX = 30;
+const ZOOM_MAX = 4;
 /** Keeps a small diagram from being stretched to the width of the page. */
 const FIT_SCALE_MAX = 1.15;
 
@@ -42,16 +42,15 @@ type Props = {
   readonly svg: string;
   readonly classify: Classify;
   readonly legend: ComponentChildren;
-  /** The Graphviz names of the parts to enlarge and scroll to. Several are fitted into the view. */
-  readonly focus?: readonly string[];
-  /** The least scale before any zoom. With it, the view scrolls to `focus` without enlarging it. */
-  readonly scaleMin?: number | undefined;
+  /** CSS selectors in order of preference. The view scrolls to the first part that matches. */
+  readonly focus: readonly string[];
+  /** The least scale before any zoom. A diagram that is too wide at this scale scrolls. */
+  readonly scaleMin: number;
   readonly selectable?: Selectable | undefined;
 };
 
 /** Draws Graphviz output in the console's theme, with zoom controls. */
-export function Diagram(props: Props) {
-  const { label, svg, classify, legend, focus = [], scaleMin = 0, selectable } = props;
+export function Diagram({ label, svg, classify, legend, focus, scaleMin, selectable }: Props) {
   const [zoom, setZoom] = useState(1);
   const root = useMemo(() => parseSvg(svg), [svg]);
   // The style sheet hides Graphviz's title, so the view is cropped to what remains.
@@ -65,31 +64,13 @@ export function Diagram(props: Props) {
   const [toolbar, availablePx] = useWidth<HTMLDivElement>();
   const fittedPx = Math.min(availablePx, widthPx);
   const unzoomedPx = Math.max(fittedPx, (width + 2 * MARGIN) * scaleMin);
-  const [focused, setFocused] = useState<readonly string[]>([]);
+  const [focused, setFocused] = useState<Element>();
   useLayoutEffect(() => {
-    const area = drawing.current?.parentElement;
-    if (!area || availablePx === 0 || focus.length + focused.length === 0) return;
-    setFocused([...focus]);
-    if (scaleMin > 0) return;
-    const parts = boundsOf(area, focus, (part) => part.getBBox());
-    const heightPx = Number.parseFloat(getComputedStyle(area).maxHeight) || Infinity;
-    const fitScale = Math.min(
-      (availablePx - MARGIN) / parts.width,
-      (heightPx - MARGIN) / parts.height,
-    );
-    const scale = focus.length > 1 ? Math.min(1, fitScale) : 1;
-    const focusZoom = (scale * widthPx) / FIT_SCALE_MAX / fittedPx;
-    setZoom(focus.length === 0 ? 1 : Math.max(1, focusZoom));
-  }, [focus.join('\n'), widthPx, availablePx]);
-  // This runs after the render that applies the new zoom.
+    setFocused(focus.flatMap((selector) => drawing.current?.querySelector(selector) ?? [])[0]);
+  });
   useLayoutEffect(() => {
-    const area = drawing.current?.parentElement;
-    if (area && focused.length > 0)
-      scrollToCenter(
-        area,
-        boundsOf(area, focused, (part) => part.getBoundingClientRect()),
-      );
-  }, [focused]);
+    if (focused) scrollToCenter(focused);
+  }, [focused, unzoomedPx, availablePx]);
   return (
     <>
       <div ref={toolbar} class="toolbar">
@@ -98,7 +79,7 @@ export function Diagram(props: Props) {
           <button
             type="button"
             aria-label="Zoom out"
-            disabled={zoom < 0.5}
+            disabled={unzoomedPx * zoom < fittedPx / 2}
             onClick={() => setZoom(zoom / ZOOM_STEP)}
           >
             −
@@ -136,23 +117,16 @@ export function parseSvg(svg: string): Element {
   return new DOMParser().parseFromString(svg, 'image/svg+xml').documentElement;
 }
 
-/** Returns the smallest rectangle around the named parts. */
-function boundsOf(
-  area: Element,
-  names: readonly string[],
-  measure: (part: SVGGraphicsElement) => DOMRect,
-): DOMRect {
-  const boxes = [...area.querySelectorAll<SVGGraphicsElement>('[data-name]')]
-    .filter((part) => names.includes(part.dataset['name'] ?? ''))
-    .map(measure);
-  const xs = boxes.flatMap(({ x, width }) => [x, x + width]);
-  const ys = boxes.flatMap(({ y, height }) => [y, y + height]);
-  const [x, y] = [Math.min(...xs), Math.min(...ys)];
-  return new DOMRect(x, y, Math.max(...xs) - x, Math.max(...ys) - y);
+/** An arrow can be much larger than the view, so its label stands for it. */
+function anchorOf(part: Element): Element {
+  return (part.matches('.edge') && part.querySelector('text')) || part;
 }
 
-/** Scrolls only the area, so that the page stays in place. A tall target is shown from its top. */
-function scrollToCenter(area: Element, inner: DOMRect): void {
+/** Scrolls only the diagram, so that the page stays in place. A tall part is shown from its top. */
+function scrollToCenter(part: Element): void {
+  const area = part.closest('.scroll');
+  if (area === null) return;
+  const inner = anchorOf(part).getBoundingClientRect();
   const outer = area.getBoundingClientRect();
   area.scrollBy(
     inner.x - outer.x - Math.max(MARGIN / 2, (outer.width - inner.width) / 2),
@@ -208,10 +182,9 @@ function buttonAttributes({ label, isSelected, toggle }: Button): object {
     onClick: toggle,
     // A browser does not scroll if any of the part's extent is visible, which may be an empty corner.
     onFocus({ currentTarget: part }: { readonly currentTarget: SVGElement }) {
-      const area = part.closest('.scroll');
-      const shown = (part.matches('.edge') && part.querySelector('text')) || part;
-      if (area && part.matches(':focus-visible'))
-        scrollToCenter(area, shown.getBoundingClientRect());
+      if (!part.matches(':focus-visible')) return;
+      scrollToCenter(part);
+      anchorOf(part).scrollIntoView({ block: 'nearest' });
     },
     onKeyDown(event: KeyboardEvent) {
       if (event.key !== 'Enter' && event.key !== ' ') return;

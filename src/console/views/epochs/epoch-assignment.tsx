@@ -39,7 +39,7 @@ export function EpochAssignment({ groupId, epoch }: Props) {
   const isShown = (row: Row) =>
     matches(...searchTerms(row)) || ROLES.some((role) => row[role].some((task) => matches(task)));
   return (
-    <Loaded resource={resource}>
+    <Loaded resource={resource} isLinked>
       {({ members, isExact }) => (
         <>
           {!isExact && (

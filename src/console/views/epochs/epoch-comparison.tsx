@@ -36,7 +36,7 @@ export function EpochComparison({ groupId, from, to }: Props) {
   );
   const isExact = before.data?.isExact && after.data?.isExact;
   return (
-    <Loaded resource={{ data, error: before.error ?? after.error }}>
+    <Loaded resource={{ ...(before.error === undefined ? after : before), data }} isLinked>
       {(changes) => (
         <>
           {!isExact && (

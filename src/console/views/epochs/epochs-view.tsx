@@ -1,9 +1,10 @@
+import { useLayoutEffect } from 'preact/hooks';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { EmptyState } from '../../components/empty-state.tsx';
 import { Loaded } from '../../components/loaded.tsx';
 import { Search } from '../../components/search.tsx';
-import { useRoute } from '../../lib/route.ts';
+import { setParameters, useRoute } from '../../lib/route.ts';
 import type { ViewProps } from '../view-props.ts';
 import { EpochAssignment } from './epoch-assignment.tsx';
 import { EpochComparison } from './epoch-comparison.tsx';
@@ -12,7 +13,12 @@ import { EpochSelect } from './epoch-select.tsx';
 export function EpochsView({ group: { groupId } }: ViewProps) {
   const resource = useResource('rebalances', { group: groupId });
   const epochs = resource.data?.epochs ?? [];
-  const { from, epoch = epochs.at(-1)?.epoch.toString() } = useRoute().parameters;
+  const { from, epoch: linked } = useRoute().parameters;
+  const epoch = linked || epochs.at(-1)?.epoch.toString();
+  // The URL of a comparison names both epochs, so that a copy of it shows the same changes later.
+  useLayoutEffect(() => {
+    if (from && epoch && !linked) setParameters({ epoch });
+  }, [from, epoch, linked]);
   const actions = (
     <>
       <EpochSelect label="Epoch" parameter="epoch" defaultLabel="Latest" epochs={epochs} />

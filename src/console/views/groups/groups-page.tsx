@@ -1,5 +1,4 @@
 import { listApplications } from '../../../admin/api/applications.ts';
-import { SANDBOX_GROUP } from '../../../cli/demo/sandbox-api.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Loaded } from '../../components/loaded.tsx';
@@ -67,7 +66,7 @@ export function GroupsPage() {
           others.
         </p>
       )}
-      {groups.some(({ groupId }) => groupId === SANDBOX_GROUP) && <SandboxLink />}
+      {data?.mode === 'standalone' && <SandboxLink />}
       <Stats
         values={{
           [`Groups${filtered}`]: hasCounts ? groups.length + omitted : '–',

@@ -2,9 +2,11 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { MachineEventsResponse, StateChange } from '../../../admin/api/types.ts';
 import { memberStateLabel } from '../../../lib/member-state-labels.ts';
 import { EmptyState } from '../../components/empty-state.tsx';
+import { LiveViewLink } from '../../components/live-view-link.tsx';
 import { Text } from '../../components/text.tsx';
 import { Time } from '../../components/time.tsx';
 import { formatCount, formatDuration } from '../../lib/format.ts';
+import { useRoute } from '../../lib/route.ts';
 import { neighbours, type Timeline, type TimelineEvent } from './timeline.ts';
 
 const CHANGES_PER_ROW = 2;
@@ -20,6 +22,7 @@ type Props = {
 /** Lists events, oldest first, so that new ones do not move those in view. */
 export function EventList({ timeline, isNumbered, startMs }: Props) {
   const { events, earlier, later, selected, select } = timeline;
+  const { member, rebalance } = useRoute().parameters;
   const area = useRef<HTMLDivElement>(null);
   const isAtEnd = useRef(true);
   const index = events.findIndex(({ sequence }) => sequence === selected);
@@ -53,7 +56,12 @@ export function EventList({ timeline, isNumbered, startMs }: Props) {
     select(neighbours(timeline)[event.key === 'ArrowUp' ? 'previous' : 'next'] ?? selected);
   }
 
-  if (events.length === 0) return <EmptyState title="No matching event is recorded" />;
+  if (events.length === 0)
+    return (
+      <EmptyState title="No matching event is recorded">
+        {(member || rebalance) && !timeline.isUnknown && <LiveViewLink />}
+      </EmptyState>
+    );
   return (
     <div
       ref={area}
@@ -121,6 +129,15 @@ function EventSummary({
 function changeText({ machine, from, to }: StateChange): string {
   const name = (state: string) => (machine === 'member' ? memberStateLabel(state) : state);
   return `${machine} ${from === null ? '' : `${name(from)} `}→ ${name(to)}`;
+}
+
+export function UnknownEventNotice() {
+  return (
+    <p class="notice warning row" role="alert">
+      <span>The history does not have this event. It may have been pruned.</span>
+      <LiveViewLink />
+    </p>
+  );
 }
 
 export function HistoryNotices({

@@ -1,10 +1,9 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { LiveMachine, StateChange } from '../../../admin/api/types.ts';
-import { Diagram, parseSvg, type Selectable } from '../../components/diagram.tsx';
+import { Diagram, type Selectable } from '../../components/diagram.tsx';
 import { Id } from '../../components/text.tsx';
 import { stateName, type Timeline } from './timeline.ts';
 
-const PHONE = matchMedia('(width < 700px)');
 /** A narrower window leaves a whole chart too little room for its text. */
 const DESKTOP = matchMedia('(width >= 1280px)');
 /** Draws the labels of arrows, which have a font size of 14, at 12 px. */
@@ -18,7 +17,6 @@ type Props = {
 
 export function MachineDiagram({ machine, timeline, selectable }: Props) {
   const { states, arrows, shown } = timeline;
-  const isPhone = useMatches(PHONE);
   const isDesktop = useMatches(DESKTOP);
 
   function classify(name: string, element: Element): string | undefined {
@@ -40,44 +38,18 @@ export function MachineDiagram({ machine, timeline, selectable }: Props) {
   );
   return (
     <Diagram
-      key={`${isPhone} ${isDesktop}`}
       label={machine.title}
       svg={machine.svg}
       classify={classify}
       legend={legend}
-      focus={isDesktop ? [] : partsToShow(machine, timeline, selectable)}
-      scaleMin={isPhone || isDesktop ? undefined : READABLE_SCALE}
+      focus={['[aria-pressed=true]', ...(shown ? ['.recent'] : []), '.current', '.node']}
+      scaleMin={isDesktop ? 0 : READABLE_SCALE}
       selectable={selectable}
     />
   );
 }
 
-/** A window without room for the whole machine shows the selection, or else the current state. */
-function partsToShow(
-  { name: machine, svg }: LiveMachine,
-  { states, arrows: [change], shown }: Timeline,
-  selectable: Selectable | undefined,
-): readonly string[] {
-  const parts = Array.from(parseSvg(svg).querySelectorAll('.node, .edge'), (element) => ({
-    name: element.querySelector('title')?.textContent ?? '',
-    element,
-  }));
-  const part =
-    parts.find(({ name, element }) => selectable?.(name, element)?.isSelected) ??
-    parts.find(({ name, element }) => shown && change && isArrowOf(change, name, element));
-  // Without tasks, the handover machine has no current state, so its initial state is shown.
-  if (part === undefined && machine === 'handover' && states.length === 0) return ['running'];
-  if (part === undefined) return states.slice(0, 1).flatMap(({ state }) => state ?? []);
-  const statesIn = (prefix: string) =>
-    Array.from(part.element.classList)
-      .filter((name) => name.startsWith(prefix))
-      .map((name) => name.slice(prefix.length));
-  // An arrow with several sources starts at the box around them, which is too wide to fit.
-  const isFromBox = statesIn('from_').length > 1;
-  return [...new Set([part.name, ...(isFromBox ? statesIn('to_') : part.name.split('->'))])];
-}
-
-/** Follows the window's width, which changes when a phone is turned. */
+/** Follows a media query while the window is resized. */
 function useMatches(query: MediaQueryList): boolean {
   const [matches, setMatches] = useState(query.matches);
   useLayoutEffect(() => {

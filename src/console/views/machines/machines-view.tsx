@@ -1,21 +1,21 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { LiveMachine, MachineEventsResponse } from '../../../admin/api/types.ts';
-import { type Resource, useResource } from '../../api/use-resource.ts';
+import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { ScrollArea } from '../../components/scroll-area.tsx';
 import { Segments } from '../../components/segments.tsx';
 import { setParameters, useRoute } from '../../lib/route.ts';
 import type { ViewProps } from '../view-props.ts';
 import { partSteps, selectableParts } from './chart-parts.ts';
 import { EventFilters } from './event-filters.tsx';
-import { EventList, HistoryNotices } from './event-list.tsx';
+import { EventList, HistoryNotices, UnknownEventNotice } from './event-list.tsx';
 import { MachineDiagram } from './machine-diagram.tsx';
 import { MomentDetails } from './moment-details.tsx';
 import { ReplayControls } from './replay-controls.tsx';
 import { StepWaits } from './step-waits.tsx';
 import { journalTimeline, shardTimeline } from './timeline.ts';
 import { TransitionList } from './transition-list.tsx';
+import { useSteadyResponse } from './use-steady-response.ts';
 
 const MACHINES = {
   group: 'Group',
@@ -63,7 +63,7 @@ function Inspector({
   useLayoutEffect(() => {
     if (wantsFirst && resource.data) setParameters({ event: resource.data.firstSequence ?? '' });
   }, [wantsFirst, resource.data]);
-  // The inspector is as tall as the window, so such a link scrolls the page's header away.
+  // The replay is as tall as the window, so such a link scrolls the page's header away.
   const root = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     if (wantsFirst) root.current?.scrollIntoView();
@@ -76,13 +76,34 @@ function Inspector({
         hasHistory ? { ...parameters, event } : {},
       );
   const chosen = partSteps(machine, part);
-  // Changes of state come first, because a phone has room for only two rows.
+  // Changes of state come first, because later rows can be below the window.
   const steps =
     chosen.length > 0
       ? chosen
       : timeline.steps.toSorted((a, b) => Number(a.from === a.to) - Number(b.from === b.to));
   return (
-    <div ref={root} class="split">
+    <div ref={root} class={hasHistory ? 'replay' : 'stack'}>
+      {hasHistory && (
+        <div class="inspector" aria-busy={isLoading || undefined}>
+          <Card
+            title="Events"
+            actions={<ReplayControls timeline={timeline} isLoading={isLoading} />}
+          >
+            {!isShard && (
+              <EventFilters groupId={groupId} machine={name} members={data?.members ?? []} />
+            )}
+            <Loaded resource={isShard ? { data: null } : { ...resource, data }} isLinked>
+              {(response: MachineEventsResponse | null) => (
+                <>
+                  {timeline.isUnknown && <UnknownEventNotice />}
+                  {response && <HistoryNotices history={response} />}
+                  <EventList timeline={timeline} />
+                </>
+              )}
+            </Loaded>
+          </Card>
+        </div>
+      )}
       {hasHistory && !isShard && <StepWaits sentences={data?.waits ?? undefined} />}
       <div class="machine">
         <Card
@@ -103,61 +124,23 @@ function Inspector({
             selectable={selectableParts(machine, part)}
           />
         </Card>
-        <div class="card" aria-live="polite">
-          <ScrollArea label="Event, guard and actions">
-            {steps.length > 0 ? (
-              <TransitionList steps={steps} moment={chosen.length > 0 ? null : data?.moment} />
-            ) : (
-              <p class="muted padded">
-                {timeline.shown && !isShard
-                  ? 'No machine took a transition at this event.'
-                  : hasHistory
-                    ? 'Select an event, an arrow or a state to see its XState event, guard and actions.'
-                    : 'Headgate keeps no history of this machine. Select an arrow or a state to see its XState event, guard and actions.'}
-              </p>
-            )}
-          </ScrollArea>
-        </div>
+      </div>
+      <div class="card taken" aria-live="polite">
+        {steps.length > 0 ? (
+          <TransitionList steps={steps} moment={chosen.length > 0 ? null : data?.moment} />
+        ) : (
+          <p class="muted padded">
+            {timeline.shown && !isShard
+              ? 'No machine took a transition at this event.'
+              : hasHistory
+                ? 'Select an event, an arrow or a state to see its XState event, guard and actions.'
+                : 'Headgate keeps no history of this machine. Select an arrow or a state to see its XState event, guard and actions.'}
+          </p>
+        )}
       </div>
       {hasHistory && (
-        <div class="inspector" aria-busy={isLoading || undefined}>
-          <Card
-            title="Events"
-            actions={<ReplayControls timeline={timeline} isLoading={isLoading} />}
-          >
-            {!isShard && (
-              <EventFilters groupId={groupId} machine={name} members={data?.members ?? []} />
-            )}
-            <Loaded resource={isShard ? { data: null } : { data, error: resource.error }}>
-              {(response: MachineEventsResponse | null) => (
-                <>
-                  {response && <HistoryNotices history={response} />}
-                  <EventList timeline={timeline} />
-                </>
-              )}
-            </Loaded>
-          </Card>
-          <MomentDetails timeline={timeline} moment={isShard ? undefined : data?.moment} />
-        </div>
+        <MomentDetails timeline={timeline} moment={isShard ? undefined : data?.moment} />
       )}
     </div>
   );
-}
-
-/**
- * Keeps the last response while the next one loads, so that stepping does not blank the view. A past
- * moment cannot change, so an exact one is kept even if a refresh races with a change to the group.
- */
-function useSteadyResponse(
-  { data }: Resource<MachineEventsResponse>,
-  selection: string,
-): MachineEventsResponse | undefined {
-  const last = useRef<{ selection: string; data: MachineEventsResponse } | undefined>(undefined);
-  if (data !== undefined) {
-    const known = last.current?.selection === selection ? last.current.data.moment : null;
-    const isBetter =
-      known?.event && known.accuracy === 'exact' && data.moment?.accuracy !== 'exact';
-    last.current = { selection, data: isBetter ? { ...data, moment: known } : data };
-  }
-  return last.current?.data;
 }

@@ -3,7 +3,6 @@ import { escapeLine } from '../../../lib/escape.ts';
 import { CappedList } from '../../components/capped-list.tsx';
 import { Card } from '../../components/card.tsx';
 import { MemberStateBadge } from '../../components/member-state-badge.tsx';
-import { ScrollArea } from '../../components/scroll-area.tsx';
 import { Id, Text } from '../../components/text.tsx';
 import { Time } from '../../components/time.tsx';
 import { ROLE_LABELS, ROLES } from '../../lib/roles.ts';
@@ -22,13 +21,12 @@ type Props = {
   readonly moment: Moment | null | undefined;
 };
 
-export function MomentDetails({ timeline: { shown }, moment }: Props) {
+export function MomentDetails({ timeline: { shown, isUnknown }, moment }: Props) {
+  if (isUnknown) return null;
   const title = shown ? (
     <>
       At <Time atMs={shown.atMs} />
     </>
-  ) : moment === null ? (
-    'Unknown event'
   ) : (
     'Now'
   );
@@ -40,20 +38,13 @@ export function MomentDetails({ timeline: { shown }, moment }: Props) {
   );
   return (
     <Card title={title} actions={summary}>
-      <ScrollArea label="Selected moment">
-        <div class="stack moment">
-          {moment === null && (
-            <p class="notice warning">
-              The journal does not have this event. It may have been pruned.
-            </p>
-          )}
-          {moment && <MomentFacts moment={moment} />}
-          {shown && !moment && (
-            <Text>{`${shown.changes[0]?.from} → ${shown.changes[0]?.to} on ${shown.text}`}</Text>
-          )}
-          {!shown && <p class="muted">Select an event to see that moment.</p>}
-        </div>
-      </ScrollArea>
+      <section class="stack moment" aria-label="Selected moment">
+        {moment && <MomentFacts moment={moment} />}
+        {shown && !moment && (
+          <Text>{`${shown.changes[0]?.from} → ${shown.changes[0]?.to} on ${shown.text}`}</Text>
+        )}
+        {!shown && <p class="muted">Select an event to see that moment.</p>}
+      </section>
     </Card>
   );
 }

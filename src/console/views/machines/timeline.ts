@@ -23,6 +23,8 @@ export type Timeline = Pick<MachineEventsResponse, 'earlier' | 'later' | 'firstS
   /** The sequence in the URL, which changes before its event has loaded. */
   readonly selected: number | undefined;
   readonly select: (sequence: number | undefined) => void;
+  /** Whether the URL selects an event that is not retained. */
+  readonly isUnknown: boolean;
   /** The event that `states` and `arrows` describe, or undefined for the present. */
   readonly shown: TimelineEvent | undefined;
   readonly states: readonly { readonly state: string | null; readonly label: string }[];
@@ -50,6 +52,7 @@ export function journalTimeline(
     later,
     firstSequence,
     ...selection('event', event),
+    isUnknown: Boolean(event) && moment === null,
     shown,
     states: moment ? statesOf(name, moment, member) : event || member ? [] : current,
     arrows: shown ? changesOf(shown) : recent,
@@ -89,6 +92,7 @@ export function shardTimeline(
     later: 0,
     firstSequence: events[0]?.sequence ?? null,
     ...selection('transition', shown && transition),
+    isUnknown: Boolean(transition) && shown === undefined,
     shown,
     states: shown?.changes.map(({ to }) => ({ state: to, label })) ?? current,
     arrows: (shown ? [shown] : events.slice(-RECENT_CHANGES)).flatMap(({ changes }) => changes),

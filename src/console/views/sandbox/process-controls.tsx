@@ -1,4 +1,4 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { ProcessDrain } from '../../../admin/api/types.ts';
 import {
   accepts,
@@ -9,6 +9,7 @@ import {
 } from '../../../cli/demo/sandbox-api.ts';
 import { changes } from '../../api/live-updates.ts';
 import { request } from '../../api/request.ts';
+import { useOutcome } from '../../api/use-outcome.ts';
 import { Card } from '../../components/card.tsx';
 import { MemberStateBadge } from '../../components/member-state-badge.tsx';
 import { Text } from '../../components/text.tsx';
@@ -33,32 +34,32 @@ type Props = TaskProps & {
 
 /** Lists each process with its own status, the coordinator's view of it, and its buttons. */
 export function ProcessControls({ processes, drains, tasks, selected }: Props) {
-  const [refusal, setRefusal] = useState<Refusal>();
+  const [refusal, setRefusal] = useOutcome<Refusal>(
+    processes.map(({ name, status }) => `${name} ${status}`).join(),
+  );
   const pending = useRef(new Set<string>()).current;
 
-  /** Returns whether the action was carried out. */
-  async function send(action: ProcessAction | 'start', process?: string): Promise<boolean> {
-    const { signal } = new AbortController();
-    const body = JSON.stringify({ process });
-    const { error } = await request(`../api/sandbox/${action}`, signal, body);
-    setRefusal(error === undefined ? undefined : { error, process });
-    setParameters({ event: undefined, member: undefined });
-    // The coordinator announces only what it has noticed, which excludes a freeze.
-    changes.dispatchEvent(new Event('change'));
-    return error === undefined;
-  }
-
-  async function act(action: ProcessAction, process: string, click: MouseEvent): Promise<void> {
+  async function act(
+    click: MouseEvent,
+    action: ProcessAction | 'start',
+    process?: string,
+  ): Promise<void> {
     const key = `${action} ${process}`;
-    // The second click of a double click would be refused, or would undo a freeze.
+    // The second click of a double click would be refused, undo a freeze or start another process.
     if (click.detail > 1 || pending.has(key)) return;
     const button = click.currentTarget as HTMLElement;
     const item = button.closest('li');
     pending.add(key);
-    const isDone = await send(action, process);
+    const { signal } = new AbortController();
+    const body = JSON.stringify({ process });
+    const { error } = await request(`../api/sandbox/${action}`, signal, body);
     pending.delete(key);
+    setRefusal(error === undefined ? undefined : { error, process });
+    setParameters({ event: undefined, member: undefined });
+    // The coordinator announces only what it has noticed, which excludes a freeze.
+    changes.dispatchEvent(new Event('change'));
     // These actions disable or remove their button, which would drop the focus to the page.
-    const losesButton = isDone && action !== 'freeze' && action !== 'resume';
+    const losesButton = error === undefined && action !== 'freeze' && action !== 'resume';
     if (losesButton && [button, document.body].some((one) => one === document.activeElement))
       item?.focus({ preventScroll: true });
   }
@@ -88,7 +89,7 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
               type="button"
               aria-label={`${LABELS[action]} ${name}`}
               disabled={!accepts(status, action)}
-              onClick={(click) => act(action, name, click)}
+              onClick={(click) => act(click, action, name)}
             >
               {LABELS[action]}
             </button>
@@ -104,7 +105,7 @@ export function ProcessControls({ processes, drains, tasks, selected }: Props) {
     <Card
       title="Processes"
       actions={
-        <button type="button" onClick={() => send('start')}>
+        <button type="button" onClick={(click) => act(click, 'start')}>
           Start a process
         </button>
       }

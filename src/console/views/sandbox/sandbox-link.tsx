@@ -1,6 +1,6 @@
 import { useResource } from '../../api/use-resource.ts';
 
-/** Shows nothing outside the demo, where a user's own group may have the sandbox's name. */
+/** Shows nothing outside the demo. The sandbox outlives its group, which expires when it is empty. */
 export function SandboxLink() {
   if (useResource('sandbox', {}).data === undefined) return null;
   return (

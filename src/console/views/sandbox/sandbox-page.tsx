@@ -1,4 +1,5 @@
 import { useContext, useEffect } from 'preact/hooks';
+import type { OverviewResponse } from '../../../admin/api/types.ts';
 import {
   RESTORATION_MS,
   SANDBOX_GROUP,
@@ -20,6 +21,7 @@ const REFRESH_INTERVAL_MS = 500;
 
 export function SandboxPage() {
   const resource = useResource('sandbox', {});
+  const group = useResource('group', { group: SANDBOX_GROUP }).data;
   const isAbsent = resource.status === 404;
   return (
     <>
@@ -31,8 +33,12 @@ export function SandboxPage() {
               The coordinator is real. The processes and their restoration ({RESTORATION_MS / 1_000}{' '}
               s for a task) are simulated.
             </span>
-            <a href={groupHref(SANDBOX_GROUP, 'timeline', { minutes: 5 })}>Timeline</a>
-            <a href={groupHref(SANDBOX_GROUP)}>All views of this group</a>
+            {group && (
+              <>
+                <a href={groupHref(SANDBOX_GROUP, 'timeline', { minutes: 5 })}>Timeline</a>
+                <a href={groupHref(SANDBOX_GROUP)}>All views of this group</a>
+              </>
+            )}
           </>
         )}
       </div>
@@ -43,15 +49,22 @@ export function SandboxPage() {
           </p>
         </EmptyState>
       ) : (
-        <Loaded resource={resource}>{(sandbox) => <Sandbox sandbox={sandbox} />}</Loaded>
+        <Loaded resource={resource}>
+          {(sandbox) => <Sandbox sandbox={sandbox} group={group} />}
+        </Loaded>
       )}
     </>
   );
 }
 
-function Sandbox({ sandbox }: { readonly sandbox: SandboxResponse }) {
+type Props = {
+  readonly sandbox: SandboxResponse;
+  /** Undefined while loading, and after the empty group has expired. */
+  readonly group: OverviewResponse | undefined;
+};
+
+function Sandbox({ sandbox, group }: Props) {
   const { processes, tasks, lastAction, charts } = sandbox;
-  const group = useResource('group', { group: SANDBOX_GROUP }).data;
   const followed = followedTask(tasks, useRoute().parameters['task']);
   const paused = tasks.filter(({ isPaused }) => isPaused).map(({ task }) => task);
   const isChanging =

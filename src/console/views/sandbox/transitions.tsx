@@ -1,19 +1,19 @@
 import type { ComponentChildren } from 'preact';
-import { useRef } from 'preact/hooks';
 import type { LiveMachine, MachineEventsResponse } from '../../../admin/api/types.ts';
 import { SANDBOX_GROUP, type SandboxResponse } from '../../../cli/demo/sandbox-api.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { EmptyState } from '../../components/empty-state.tsx';
 import { Loaded } from '../../components/loaded.tsx';
-import { ScrollArea } from '../../components/scroll-area.tsx';
 import { Id } from '../../components/text.tsx';
 import { groupHref, setParameters, useRoute } from '../../lib/route.ts';
-import { EventList } from '../machines/event-list.tsx';
+import { EventList, UnknownEventNotice } from '../machines/event-list.tsx';
 import { MomentDetails } from '../machines/moment-details.tsx';
 import { ReplayControls } from '../machines/replay-controls.tsx';
+import { StepWaits } from '../machines/step-waits.tsx';
 import { journalTimeline } from '../machines/timeline.ts';
 import { TransitionList } from '../machines/transition-list.tsx';
+import { useSteadyResponse } from '../machines/use-steady-response.ts';
 import { OutlineChart } from './outline-chart.tsx';
 
 type Props = Pick<SandboxResponse, 'charts' | 'lastAction'> & {
@@ -26,14 +26,10 @@ export function Transitions({ charts, lastAction, children }: Props) {
   const { parameters } = useRoute();
   const { event, member } = parameters;
   const machines = useResource('machines', { group: SANDBOX_GROUP });
-  // Keeping the last response stops the page from collapsing while another event loads.
-  const last = useRef<MachineEventsResponse | undefined>(undefined);
   const resource = useResource('machine-events', { group: SANDBOX_GROUP, event, member });
-  last.current = resource.data ?? last.current;
   const isLoading = resource.data === undefined && resource.error === undefined;
-  const history = last.current;
-  const events =
-    history?.events.filter(({ atMs, isWait }) => !isWait && atMs >= (lastAction?.atMs ?? 0)) ?? [];
+  const history = useSteadyResponse(resource, `${event} ${member}`);
+  const events = history?.events.filter(({ atMs }) => atMs >= (lastAction?.atMs ?? 0)) ?? [];
 
   function chart(machine: LiveMachine, name: 'group' | 'member') {
     const { states, shown } = journalTimeline(machine, history, parameters);
@@ -54,6 +50,13 @@ export function Transitions({ charts, lastAction, children }: Props) {
     );
   }
 
+  if (machines.status === 404) {
+    return (
+      <EmptyState title="The group has no processes">
+        <p>The coordinator has deleted the empty group. Start a process to create it again.</p>
+      </EmptyState>
+    );
+  }
   return (
     <Loaded resource={machines}>
       {(data) => {
@@ -68,28 +71,34 @@ export function Transitions({ charts, lastAction, children }: Props) {
               {chart(find('group'), 'group')}
               {chart(find('member'), 'member')}
             </div>
-            <div class="inspector">
+            <div class="inspector stack">
               <Card
                 title={lastAction ? 'Events since your last action' : 'Events'}
                 actions={<ReplayControls timeline={listed} isLoading={isLoading} />}
               >
                 {member && <MemberFilter memberId={member} members={history?.members ?? []} />}
-                {events.length === 0 && !member ? (
-                  <EmptyState title="No state has changed yet" />
-                ) : (
-                  <EventList
-                    timeline={listed}
-                    isNumbered
-                    startMs={earlier === 0 ? lastAction?.atMs : undefined}
-                  />
-                )}
+                {timeline.isUnknown && <UnknownEventNotice />}
+                <Loaded resource={{ ...resource, data: history }} isLinked>
+                  {() =>
+                    events.length === 0 && !member ? (
+                      <EmptyState title="No state has changed yet" />
+                    ) : (
+                      <EventList
+                        timeline={listed}
+                        isNumbered
+                        startMs={earlier === 0 ? lastAction?.atMs : undefined}
+                      />
+                    )
+                  }
+                </Loaded>
               </Card>
-              {(event || member) && <MomentDetails timeline={timeline} moment={history?.moment} />}
+              {timeline.shown && <StepWaits sentences={history?.waits ?? undefined} />}
+              {history && (event || member) && (
+                <MomentDetails timeline={timeline} moment={history?.moment} />
+              )}
               {timeline.steps.length > 0 && (
                 <div class="card">
-                  <ScrollArea label="Event, guard and actions">
-                    <TransitionList steps={timeline.steps} moment={history?.moment} />
-                  </ScrollArea>
+                  <TransitionList steps={timeline.steps} moment={history?.moment} />
                 </div>
               )}
             </div>

@@ -78,11 +78,14 @@ export function TopologyDiagram({
         </div>
       </div>
       <Diagram
+        // A new match resets the zoom, so that the match is readable.
+        key={matches[index]}
         label="Topology graph"
         svg={svg}
         classify={classify}
         legend={legend}
-        focus={matches.slice(index, index + 1)}
+        focus={['.focused', '.current', '.error', '.node']}
+        scaleMin={1}
       />
     </div>
   );
