@@ -23,9 +23,18 @@ describe('drains in the console', () => {
       .selectOption({ label: `${name} on 127.0.0.1` });
   }
 
+  /** Sends a request as another operator does. */
+  async function post(route: 'drain' | 'undrain', name: string): Promise<void> {
+    await fetch(server.url(`/../groups/orders/${route}`), {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ processIds: [`p-${name}`] }),
+    });
+  }
+
   it('drains a process after a confirmation, shows progress and refusals, and undoes it', async () => {
     await createTopics(server.connection(), { in: 6 });
-    const name = '<b>orders-2';
+    const name = '<b>orders-fraud-detection-scoring-service-2';
     application = await new DrainApplication(server.address()).start('orders-1', name);
     application.lag = 500_000n;
     await page.goto(server.url('/#/groups/orders/overview'));
@@ -41,6 +50,15 @@ describe('drains in the console', () => {
     await see(rows(page, 'Drains'), 'warming up on orders-1-t1 (500,000 records behind)');
     await expectCount(rows(page, 'Members').getByText('Draining'), 1);
     await expectAccessible(page, 'drain-progress');
+    await see(rows(page, 'Drains'), 'Awaits 3 tasks and 0 standbys');
+    for (const width of [375, 800, 1360]) {
+      await page.setViewportSize({ width, height: 860 });
+      const overflowPx = await page
+        .getByRole('region', { name: 'Drains' })
+        .evaluate((area) => area.scrollWidth - area.clientWidth);
+      expect(overflowPx, `at ${width} px`).to.equal(0);
+      if (width < 1360) await expectAccessible(page, `drain-progress-${width}`, ['light']);
+    }
 
     await select('orders-1');
     await button('Drain');
@@ -62,6 +80,7 @@ describe('drains in the console', () => {
     await button('Undo…');
     await button('Undo');
     await expectCount(rows(page, 'Drains'), 0);
+    await see(page.locator(':focus'), /^Members$/);
     await application.balanced();
   });
 
@@ -107,15 +126,24 @@ describe('drains in the console', () => {
 
     await select('b');
     await closeWhilePending('Drain', 'The drain of b was requested, and may still start.');
-    await see(page.getByRole('status'), 'The drain of b has started.');
     await expectCount(rows(page, 'Drains'), 1);
+    await expectCount(page.getByText('The drain of b'), 0);
     await select('a');
     await closeWhilePending('Drain', 'The drain of a was requested');
     await see(page.getByRole('alert'), 'no other process can take the tasks');
-    await button('Undo…');
-    await button('Undo');
-    await see(page.getByRole('status'), 'The drain of b has been undone.');
-    await expectCount(rows(page, 'Drains'), 0);
+
+    // No notice outlives what another operator changes.
+    await button('Resume');
+    await select('a');
+    await closeWhilePending('Drain', 'The drain of a was requested');
+    await see(page.getByRole('alert'), 'no other process can take the tasks');
+    await post('undrain', 'b');
+    await expectCount(page.getByRole('alert'), 0);
+    await select('b');
+    await post('drain', 'b');
+    await see(page.getByRole('dialog'), 'b is draining.');
+    await post('undrain', 'b');
+    await expectCount(page.getByText('b is draining.'), 0);
   });
 
   it('shows a store that prevents drains as text, before a drain and in its refusal', async () => {

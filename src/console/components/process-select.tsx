@@ -20,7 +20,7 @@ export function ProcessSelect({ label, none, processes, omitsDraining, value, on
   const choices = processes.filter(({ draining }) => !(omitsDraining && draining));
   const selected = choices.find(({ processId }) => processId === value);
   const lastSelected = useRef(selected);
-  const [whyCleared, setWhyCleared] = useState<string>();
+  const [cleared, setCleared] = useState<Pick<ProcessRow, 'processId' | 'name'>>();
 
   useLayoutEffect(() => {
     if (selected !== undefined) lastSelected.current = selected;
@@ -30,11 +30,15 @@ export function ProcessSelect({ label, none, processes, omitsDraining, value, on
       lastSelected.current?.processId === value
         ? lastSelected.current.name
         : 'The selected process';
-    const isDraining = processes.some(({ processId }) => processId === value);
-    setWhyCleared(`${name} ${isDraining ? 'is draining' : 'has left the group'}.`);
+    setCleared({ processId: value, name });
     onChange('');
   });
 
+  const isCleared = ({ processId }: ProcessRow) => processId === cleared?.processId;
+  const whyCleared =
+    cleared && !choices.some(isCleared)
+      ? `${cleared.name} ${processes.some(isCleared) ? 'is draining' : 'has left the group'}.`
+      : undefined;
   // A narrow list cuts off the end of its selection, which is the part that tells processes apart.
   const note = selected === undefined ? whyCleared : `Selected: ${describe(selected)}`;
   return (
@@ -44,7 +48,7 @@ export function ProcessSelect({ label, none, processes, omitsDraining, value, on
         <select
           value={value}
           onInput={({ currentTarget }) => {
-            setWhyCleared(undefined);
+            setCleared(undefined);
             onChange(currentTarget.value);
           }}
         >

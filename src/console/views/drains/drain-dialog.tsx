@@ -14,7 +14,7 @@ type Props = {
   readonly action: string;
   readonly onClose: () => void;
   /** Receives what the dialog cannot show, because it has closed. */
-  readonly onReport: (report: DrainReport) => void;
+  readonly onReport: (report: DrainReport | undefined) => void;
   readonly children: ComponentChildren;
 };
 
@@ -32,7 +32,7 @@ export function DrainDialog({
   const dialog = useRef<HTMLDialogElement>(null);
   // A ref, because the dialog's close event can arrive before the next render.
   const pending = useRef<DrainReport>(undefined);
-  const [latest, setLatest] = useState<{ processId: string; report: DrainReport }>();
+  const [latest, setLatest] = useState<{ processId: string; report: DrainReport | undefined }>();
   useLayoutEffect(() => dialog.current?.showModal(), []);
 
   async function submit(event: Event): Promise<void> {
@@ -59,7 +59,7 @@ export function DrainDialog({
 
   const isPending = pending.current !== undefined;
   // A refusal applies only to the process that it was for.
-  const isShown = latest !== undefined && (isPending || latest.processId === process?.processId);
+  const report = isPending || latest?.processId === process?.processId ? latest?.report : undefined;
   return (
     <dialog
       ref={dialog}
@@ -71,7 +71,7 @@ export function DrainDialog({
       <form class="stack" onSubmit={submit}>
         <h2>{title}</h2>
         {children}
-        {isShown && <DrainNotice report={latest.report} />}
+        {report && <DrainNotice report={report} />}
         <div class="row">
           <button type="button" onClick={() => dialog.current?.close()}>
             {isPending ? 'Close' : 'Cancel'}

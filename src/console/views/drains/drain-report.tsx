@@ -3,20 +3,24 @@ import { Text } from '../../components/text.tsx';
 
 export type DrainRoute = 'drain' | 'undrain';
 
-/** What is known about the latest request to start or undo a drain. */
+/** Describes a request to start or undo a drain that is pending or has failed. */
 export type DrainReport = {
   readonly text: string;
-  readonly tone: 'info' | 'warning' | 'error';
+  readonly tone: 'warning' | 'error';
 };
 
 const NOT_FOUND = 404;
 
-/** @param result Undefined while the request is pending. */
+/**
+ * Returns undefined for a success, because the table of drains shows the present state.
+ *
+ * @param result Undefined while the request is pending.
+ */
 export function drainReport(
   route: DrainRoute,
   name: string,
   result?: Result<unknown>,
-): DrainReport {
+): DrainReport | undefined {
   const subject = `The drain of ${name}`;
   const isStart = route === 'drain';
   if (result === undefined) {
@@ -26,11 +30,11 @@ export function drainReport(
     return { text, tone: 'warning' };
   }
   const { error, status } = result;
-  const outcome = isStart ? 'started' : 'been undone';
-  if (error === undefined) return { text: `${subject} has ${outcome}.`, tone: 'info' };
+  if (error === undefined) return undefined;
   // The server knows only the id of a process that has left.
   if (status === NOT_FOUND) return { text: `${name} has left the group.`, tone: 'error' };
   if (status !== undefined && status < 500) return { text: error, tone: 'error' };
+  const outcome = isStart ? 'started' : 'been undone';
   const cause = status === undefined ? 'The coordinator did not respond' : error.replace(/\.$/, '');
   return {
     text: `${cause}. ${subject} may have ${outcome}. It is safe to try again.`,

@@ -8,7 +8,7 @@ import type { DrainReport } from './drain-report.tsx';
 type Props = {
   readonly groupId: string;
   readonly processes: readonly ProcessRow[];
-  readonly onReport: (report: DrainReport) => void;
+  readonly onReport: (report: DrainReport | undefined) => void;
 };
 
 export function StartDrain({ groupId, processes, onReport }: Props) {

@@ -1,5 +1,6 @@
-import { useState } from 'preact/hooks';
+import { useRef } from 'preact/hooks';
 import { useLag } from '../../api/use-lag.ts';
+import { useOutcome } from '../../api/use-outcome.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { GroupLag } from '../../components/group-lag.tsx';
@@ -19,14 +20,14 @@ export function OverviewView({ group }: ViewProps) {
   const { groupId, held } = group;
   const resource = useResource('members', { group: groupId });
   const lag = useLag(groupId);
-  const [report, setReport] = useState<DrainReport>();
+  const processes = resource.data?.processes ?? [];
+  const [report, setReport] = useOutcome<DrainReport>(
+    processes.map(({ processId, draining }) => `${processId} ${draining}`).join(),
+  );
+  const membersCard = useRef<HTMLDivElement>(null);
   const actions = (
     <>
-      <StartDrain
-        groupId={groupId}
-        processes={resource.data?.processes ?? []}
-        onReport={setReport}
-      />
+      <StartDrain groupId={groupId} processes={processes} onReport={setReport} />
       <Search label="Search by name, id or host" />
     </>
   );
@@ -44,13 +45,19 @@ export function OverviewView({ group }: ViewProps) {
         }}
       />
       <Findings group={group} />
-      <Drains group={group} onReport={setReport} />
+      <Drains
+        group={group}
+        onReport={setReport}
+        onFocusLost={() => membersCard.current?.focus({ preventScroll: true })}
+      />
       {report && <DrainNotice report={report} />}
-      <Card title="Members" actions={actions}>
-        <Loaded resource={resource}>
-          {({ members }) => <MemberTable groupId={groupId} members={members} lag={lag} />}
-        </Loaded>
-      </Card>
+      <div ref={membersCard} tabIndex={-1}>
+        <Card title="Members" actions={actions}>
+          <Loaded resource={resource}>
+            {({ members }) => <MemberTable groupId={groupId} members={members} lag={lag} />}
+          </Loaded>
+        </Card>
+      </div>
       <p class="detail">
         Group epoch {group.groupEpoch} · assignment epoch {group.assignmentEpoch} · topology epoch{' '}
         {group.topologyEpoch ?? '–'} · assignor {group.assignor ?? '–'} ·{' '}
