@@ -1,6 +1,14 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
-import { expectAccessible, expectCount, link, rows, see, withPage } from './browser.ts';
+import {
+  expectAccessible,
+  expectCount,
+  expectInView,
+  link,
+  rows,
+  see,
+  withPage,
+} from './browser.ts';
 import { VIEWS, withServer } from './console-server.ts';
 
 describe('console shell', () => {
@@ -64,6 +72,26 @@ describe('console shell', () => {
     await server.restart();
     await server.group('billing').join('billing-1');
     await expectCount(rows(page, 'Groups'), 2);
+    await expectCount(page.getByRole('alert'), 0);
+  });
+
+  it('forgets a simulation that failed during a downtime', async () => {
+    await server.group('orders').grow('orders-1');
+    await page.goto(server.url('/#/groups/orders/what-if'));
+    await page.getByLabel('Add instances').fill('1');
+    await server.stop();
+    await see(page.getByRole('alert'), 'Cannot reach the coordinator');
+    await page.getByRole('button', { name: 'Simulate' }).click();
+    await see(page.getByRole('alert'), 'the coordinator did not respond');
+    // The banner covers no control that has the focus.
+    await page.setViewportSize({ width: 375, height: 400 });
+    await page.evaluate(
+      `scrollBy(0, document.querySelector('form input').getBoundingClientRect().y)`,
+    );
+    await page.getByLabel('Add instances').focus();
+    await expectInView(page, ':focus');
+    await server.restart();
+    await see(page, 'See which tasks would move');
     await expectCount(page.getByRole('alert'), 0);
   });
 

@@ -61,6 +61,8 @@ describe('console views', () => {
     await group.settle();
     await see(page.getByLabel('Diagnosis'), /^Healthy/);
     await expectCount(rows(page, 'Not yet on target'), 0);
+    await link(page, 'Pending').click();
+    await see(page, 'Every task is on target');
   });
 
   it('shows warm-up progress and the history of a selected task', async () => {
@@ -159,6 +161,11 @@ describe('console views', () => {
     await expectCount(rows(page, 'Assignment'), 2);
     await expectCount(rows(page, 'Assignment').first().getByRole('link'), 6);
     await expectAccessible(page, 'epoch');
+    // A copy of the URL must show the same comparison after the next rebalance.
+    await page.getByLabel(/^Epoch/).selectOption('');
+    await page.getByLabel('Compare with').selectOption('2');
+    await see(page, 'Changes from epoch 2 to epoch 4');
+    expect(page.url()).to.match(/[?&]epoch=4/);
   });
 
   it('highlights the current states and the latest transitions', async () => {

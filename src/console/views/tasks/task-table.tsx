@@ -10,12 +10,14 @@ import { TaskStatus } from './task-status.tsx';
 type Props = {
   readonly label: string;
   readonly prefix?: string;
+  /** What to say if `tasks` is empty. */
+  readonly none?: string;
   readonly tasks: readonly TaskRow[];
   readonly members: readonly MemberRow[];
   readonly troubled: ReadonlyMap<string, TroubledTask>;
 };
 
-export function TaskTable({ tasks, members, troubled, ...tableProps }: Props) {
+export function TaskTable({ tasks, members, troubled, none = 'No tasks', ...tableProps }: Props) {
   const matches = useSearch();
   const memberMatches = members.map((member) => matches(...searchTerms(member)));
   const rows = tasks.filter(
@@ -55,7 +57,7 @@ export function TaskTable({ tasks, members, troubled, ...tableProps }: Props) {
       columns={columns}
       rows={rows}
       rowKey={({ task }) => task}
-      empty={tasks.length === 0 ? 'No tasks' : 'No task matches the search'}
+      empty={tasks.length === 0 ? none : 'No task matches the search'}
     />
   );
 }

@@ -42,6 +42,7 @@ export function TasksView({ group: { groupId } }: ViewProps) {
               {by !== 'process' ? (
                 <TaskTable
                   label="Tasks"
+                  none={assignment.tasks.length > 0 ? 'Every task is on target' : 'No tasks'}
                   tasks={by === 'pending' ? offTarget : assignment.tasks}
                   members={assignment.members}
                   troubled={troubled}

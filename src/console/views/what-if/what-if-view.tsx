@@ -1,8 +1,8 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useContext, useEffect, useState } from 'preact/hooks';
 import type { WhatIfRequest, WhatIfResponse } from '../../../admin/api/types.ts';
-import { refresh } from '../../api/live-updates.ts';
+import { ConnectionStatus, refresh } from '../../api/live-updates.ts';
 import { apiUrl, type Result, request } from '../../api/request.ts';
-import { useResource } from '../../api/use-resource.ts';
+import { isTemporary, useResource } from '../../api/use-resource.ts';
 import { Card } from '../../components/card.tsx';
 import { EmptyState } from '../../components/empty-state.tsx';
 import { Loaded } from '../../components/loaded.tsx';
@@ -22,7 +22,8 @@ export function WhatIfView({ group }: ViewProps) {
   const { parameters } = useRoute();
   const body = requestBody(parameters);
   const invalidNumber = findInvalidNumber(parameters);
-  const [result, setResult] = useState<Result<WhatIfResponse>>({});
+  // Undefined once a failure is out of date.
+  const [result, setResult] = useState<Result<WhatIfResponse> | undefined>({});
   const [runCount, setRunCount] = useState(0);
 
   useEffect(() => {
@@ -42,6 +43,11 @@ export function WhatIfView({ group }: ViewProps) {
     return () => controller.abort();
   }, [groupId, body, invalidNumber, runCount]);
 
+  const isLive = useContext(ConnectionStatus) === 'live';
+  useEffect(() => {
+    if (isLive && result?.error !== undefined && isTemporary(result.status)) setResult(undefined);
+  }, [isLive]);
+
   function simulate(fields: UrlParameters): void {
     setParameters({ ...fields, page: undefined });
     setRunCount(runCount + 1);
@@ -51,7 +57,7 @@ export function WhatIfView({ group }: ViewProps) {
   const { remove } = parameters;
   const hasLeft = remove && members.data?.processes.every(({ processId }) => processId !== remove);
   const error =
-    invalidNumber ?? (result.status === IMPOSSIBLE_CHANGE && hasLeft ? HAS_LEFT : result.error);
+    invalidNumber ?? (result?.status === IMPOSSIBLE_CHANGE && hasLeft ? HAS_LEFT : result?.error);
   return (
     <>
       <Card
@@ -64,7 +70,7 @@ export function WhatIfView({ group }: ViewProps) {
           )}
         </Loaded>
       </Card>
-      {body === undefined ? (
+      {body === undefined || result === undefined ? (
         <EmptyState title="See which tasks would move">
           Describe a change, then select Simulate.
         </EmptyState>
