@@ -111,6 +111,7 @@ function describing({ global, sink }: { global?: string; sink?: string }): Topol
 /** Expects `--execute` to give this reason and to delete nothing. */
 async function expectRefusal(server: Server, args: string, reason: string): Promise<void> {
   const before = await server.topics();
+  using _ticks = setInterval(() => io.errors.includes('Waiting for') && io.clock.advance(1_000), 1);
   expect(await server.run(`delete-internal-topics ${args} --execute`), io.output).to.equal(1);
   expect(io.output + io.errors).to.contain(reason);
   expect(await server.topics()).to.deep.equal(before);
@@ -420,20 +421,25 @@ describe('group administration through a gateway', () => {
     await expectRefusal(server, 'b-v2', 'it may belong to group "b"');
   });
 
-  it('judges a group that rebalances by its committed offsets', async () => {
+  it('waits for a group that rebalances, and then checks what it reads', async () => {
     await server.stopped('r', changelogs('r-s-changelog'));
-    for (const [groupId, topic] of [
-      ['unrelated', 'in'],
-      ['rebalancing', 'r-s-changelog'],
+    await server.client.commitOffsets('other', [{ topic: 'in', partition: 0, offset: 7n }]);
+    for (const [topic, code] of [
+      ['r-s-changelog', 1],
+      ['in', 0],
     ] as const) {
-      await server.client.commitOffsets(groupId, [{ topic, partition: 0, offset: 7n }]);
-      cluster.group(groupId).setMember({ memberId: 'm' });
+      cluster.group('other').setMember({ memberId: 'm' });
+      const running = server.run('delete-internal-topics r --execute');
+      await waitFor(
+        'the notice',
+        () => io.errors.includes('rebalance of group "other"') || undefined,
+      );
+      subscribe('other', topic);
+      io.clock.advance(1_000);
+      expect(await running, io.errors).to.equal(code);
+      expect((await server.topics()).includes('r-s-changelog')).to.equal(code === 1);
     }
-    await expectRefusal(server, 'r', 'group "rebalancing" reads it');
-    cluster.groups.delete('rebalancing');
-    expect(await server.run('delete-internal-topics r --execute'), io.errors).to.equal(0);
-    expect(await server.topics()).not.to.include('r-s-changelog');
-    cluster.groups.delete('unrelated');
+    cluster.groups.delete('other');
   });
 
   it('skips only the unknown subscriptions of a group that the user names', async () => {

@@ -131,6 +131,10 @@ async function checkDeletion(app: JavaProgram<object>, gateway: string, broker: 
     await direct.deleteGroup('reader');
     expect(await run('delete-internal-topics', 'app'), io.errors).to.equal(0);
     await startRebalance(broker, 'busy');
+    using _ticks = setInterval(
+      () => io.errors.includes('Waiting for') && io.clock.advance(1_000),
+      1,
+    );
     expect(await run('delete-internal-topics', 'app', '--execute')).to.equal(1);
     expect(io.errors).to.contain('group "busy" are unknown while it rebalances');
     expect(await topics()).to.deep.equal(before);

@@ -7,9 +7,10 @@ import { compile } from '../../../workers/regex/pattern-thread.ts';
 import { loadRe2 } from '../../../workers/regex/re2.ts';
 import type { AdminClient, DescribedGroup, ListedGroup } from '../../client/admin.ts';
 import { ClientError } from '../../client/client-error.ts';
+import { escapeLine } from '../../lib/escape.ts';
 import type { HostPort } from '../../lib/host-port.ts';
 import type { GroupTopology } from '../../topology-view/view.ts';
-import { CommandError } from '../command-io.ts';
+import { CommandError, type CommandIo } from '../command-io.ts';
 import { fetchAdmin } from '../fetch-admin.ts';
 
 /** Part of the command's JSON output. A `skipped` topic does not prevent the deletion of others. */
@@ -30,6 +31,8 @@ type Options = {
 /** Returns the reason why a topic must not be deleted, if there is one. */
 type Objection = (topic: string) => string | undefined;
 
+/** A rebalance can wait for the session of a dead member, which by default lasts 45 s. */
+const REBALANCE_WAIT_S = 60;
 const MISSING = 'it does not exist';
 
 /** What follows the application id. The last two forms belong to foreign-key joins. */
@@ -41,6 +44,7 @@ export async function planTopicDeletion(
   client: AdminClient,
   group: DescribedGroup,
   options: Options,
+  io: CommandIo,
 ): Promise<readonly TopicVerdict[]> {
   const { topic: named, admin } = options;
   const declared = new Set(declaredTopics(group));
@@ -61,7 +65,7 @@ export async function planTopicDeletion(
     return { topic, status: 'deletable', reason: null };
   };
   if (topics.map(judge).some(({ status }) => status === 'deletable'))
-    objections.push(...(await otherObjections(client, group.groupId, options)));
+    objections.push(...(await otherObjections(client, group.groupId, options, io)));
   return topics.map(judge);
 }
 
@@ -115,6 +119,7 @@ async function otherObjections(
   client: AdminClient,
   groupId: string,
   options: Options,
+  io: CommandIo,
 ): Promise<readonly Objection[]> {
   const failure = (reason: string) =>
     new CommandError(
@@ -132,7 +137,7 @@ async function otherObjections(
       );
     }
     try {
-      objections.push(await objectionOf(client, other, { ...options, groupId }));
+      objections.push(await objectionOf(client, other, { ...options, groupId }, io));
     } catch (error) {
       if (error instanceof ClientError && error.error === 'GROUP_ID_NOT_FOUND')
         throw failure(
@@ -150,6 +155,7 @@ async function objectionOf(
   client: AdminClient,
   { groupId, groupType }: ListedGroup,
   own: Options & { readonly groupId: string },
+  io: CommandIo,
 ): Promise<Objection> {
   const name = `group ${JSON.stringify(groupId)}`;
   const isStreams = groupType.toLowerCase() === 'streams';
@@ -157,22 +163,15 @@ async function objectionOf(
     ? (await client.describe(groupId, { description: true })).group
     : undefined;
   // An empty streams group's application may be running as a classic group.
-  const { topics: subscribed } =
+  const subscribed =
     described !== undefined && described.members.length > 0
-      ? { topics: [] }
-      : await client.subscriptions(groupId, isStreams ? 'classic' : groupType);
+      ? []
+      : await readSubscriptions(client, groupId, isStreams ? 'classic' : groupType, own, io);
   // A share group has no committed offsets.
   const committed =
-    groupType.toLowerCase() === 'share'
-      ? new Set<string>()
-      : await committedTopics(client, groupId);
-  // The offsets of a group that rebalances show what it reads. On a large cluster, some group always does.
-  if (subscribed === undefined && committed.size === 0 && !own.skipSubscriptions?.includes(groupId))
-    throw new CommandError(
-      `The subscriptions of ${name} are unknown while it rebalances. Try again, or name it with --skip-subscriptions if you know that it reads none of the topics.`,
-    );
+    groupType.toLowerCase() === 'share' ? [] : await committedTopics(client, groupId);
   const reads = new Set([
-    ...(subscribed ?? []),
+    ...subscribed,
     ...committed,
     ...(described ? sourceTopics(described) : []),
   ]);
@@ -189,6 +188,29 @@ async function objectionOf(
       return `by its name, it may belong to ${name}`;
     return undefined;
   };
+}
+
+/**
+ * Waits for the end of a rebalance, which hides a classic group's subscriptions. On a large cluster, some
+ * group rebalances at almost any time. Its offsets are no substitute, because they lack a topic that it has just added.
+ */
+async function readSubscriptions(
+  client: AdminClient,
+  groupId: string,
+  groupType: string,
+  { skipSubscriptions }: Options,
+  io: CommandIo,
+): Promise<readonly string[]> {
+  const name = `group ${JSON.stringify(groupId)}`;
+  for (let waitedS = 0; waitedS <= REBALANCE_WAIT_S; waitedS++) {
+    if (waitedS === 1) io.err(`Waiting for the rebalance of ${escapeLine(name)} to end.\n`);
+    if (waitedS > 0) await new Promise<void>((resolve) => io.after(1_000, resolve));
+    const { topics } = await client.subscriptions(groupId, groupType);
+    if (topics !== undefined || skipSubscriptions?.includes(groupId)) return [...(topics ?? [])];
+  }
+  throw new CommandError(
+    `The subscriptions of ${name} are unknown while it rebalances. Try again, or name it with --skip-subscriptions if you know that it reads none of the topics.`,
+  );
 }
 
 /** Returns a function that finds a source pattern that matches a topic. Only the admin API has them. */

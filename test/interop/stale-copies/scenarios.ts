@@ -207,13 +207,7 @@ export async function deleteChangelogs(app: RowsApplication, wayOut: WayOut): Pr
     for (let partition = 0; partition < app.variant.partitions; partition++)
       await admin.call('deleteRecords', { topic: app.input, partition });
     await app.groups('reset-offsets', '--all-input-topics', '--to-earliest', '--execute');
-    // The command asks to be repeated while another test's group rebalances.
-    await app.waitFor('the deletion of the changelogs', () =>
-      app.groups('delete-internal-topics', '--execute').catch((error) => {
-        if (!String(error).includes('are unknown while it rebalances. Try again')) throw error;
-        return false as const;
-      }),
-    );
+    await app.groups('delete-internal-topics', '--execute');
     return;
   }
   await admin.call('deleteTopics', { topics });
