@@ -113,6 +113,7 @@ export const EXCEPTIONS = {
   staleCopy: knownGap([], 'an instance returns with a stale copy'),
   readOnlyStoreProcessor: knownGap([], 'the processor of `addReadOnlyStateStore`'),
   unflushedStore: knownGap([], 'an instance with a quiet store is killed'),
+  wipeForNewStore: knownGap([], 'a new version gives a task a store or a changelog'),
 
   loadingCoordinator: {
     ...ofPromise(11, 'while its coordinator is loading'),
