@@ -45,3 +45,25 @@ export class ExcuseBudget {
     throw new Error([...overruns, advice].join('\n'));
   }
 }
+
+/**
+ * Limits a search of new seeds to twice the excuses of a measured one, plus five for chance, because one
+ * fault can strike a whole batch. A shorter search gets the whole budget, and a longer one more in proportion.
+ *
+ * @param measured The uses of each excuse in `caseCount` cases.
+ * @throws If an excuse was used more often than its budget allows.
+ */
+export function checkSearchBudgets(
+  caseCount: number,
+  measured: Readonly<Excuses>,
+  bySeed: ReadonlyMap<number, Readonly<Excuses>>,
+): void {
+  const scale = Math.max(1, bySeed.size / caseCount);
+  const limits = Object.entries(measured).map(([id, count]) => [
+    id,
+    Math.floor(scale * (2 * count + 5)),
+  ]);
+  const budget = new ExcuseBudget(Number.POSITIVE_INFINITY, Object.fromEntries(limits));
+  for (const [seed, excuses] of bySeed) budget.add(seed, excuses);
+  budget.check("Read those seeds' journals in the logs.");
+}

@@ -149,12 +149,17 @@ export async function searchLives(
 
   /** Returns for each life whether it ends in a failure with this signature. */
   async function fail(lives: readonly Life[], failure: Finding): Promise<readonly boolean[]> {
-    return (await player.play(lives)).map(
-      (outcome) =>
-        !(outcome instanceof Error) &&
-        outcome.failure !== undefined &&
-        signatureOf(outcome.failure) === signatureOf(failure),
-    );
+    return (await player.play(lives)).map((outcome, index) => {
+      if (outcome instanceof Error) countError(lives[index] as Life, outcome);
+      const other = outcome instanceof Error ? undefined : outcome.failure;
+      return other !== undefined && signatureOf(other) === signatureOf(failure);
+    });
+  }
+
+  function countError({ seed }: Life, { message }: Error): void {
+    console.log(`Seed ${seed} is an error. ${message.slice(0, TEXT_LENGTH_MAX)}`);
+    process.exitCode = 1;
+    tally.count('lives that are errors');
   }
 
   async function examine(whole: Life, failure: Finding): Promise<string | undefined> {
@@ -177,11 +182,7 @@ export async function searchLives(
   }
 
   async function record(life: Life, outcome: Outcome): Promise<void> {
-    if (outcome instanceof Error) {
-      console.log(`Seed ${life.seed} is an error. ${outcome.message.slice(0, TEXT_LENGTH_MAX)}`);
-      process.exitCode = 1;
-      return tally.count('lives that are errors');
-    }
+    if (outcome instanceof Error) return countError(life, outcome);
     const { classic, headgate, excused, failure } = outcome;
     const excuses = Object.keys(excused).map((id) => `, excused: ${id}`);
     console.log(`Seed ${life.seed}: classic ${classic}, Headgate ${headgate}${excuses.join('')}`);

@@ -58,11 +58,11 @@ export const ACCEPT_LOSS: WayOut = {
   },
 };
 
-/** These are the steps of "Resetting an application" in the manual. */
-export async function resetApplication(app: RoundApplication): Promise<void> {
+/** These are the steps of "Resetting an application" in the manual. The flags are those of the deletion. */
+export async function resetApplication(app: RoundApplication, ...flags: string[]): Promise<void> {
   const rewind = ['reset-offsets', app.id, '--all-input-topics', '--to-earliest'];
   await app.headgate('groups', ...rewind, '--execute');
-  await app.headgate('groups', 'delete-internal-topics', app.id, '--execute');
+  await app.headgate('groups', 'delete-internal-topics', app.id, ...flags, '--execute');
   app.deleteLocalState('a', 'b');
 }
 

@@ -13,31 +13,39 @@ export type Restoration = {
   readonly store: string;
 };
 
-type Copy = { isBehind: boolean; wasKilled: boolean };
+type Copy = { readonly closedAtMs: number; isBehind: boolean; wasKilled: boolean };
+
+/** Kafka deletes the copy of a task that has been elsewhere for `state.cleanup.delay.ms`. */
+const CLEANUP_DELAY_MS = 600_000;
 
 export class Copies {
   /** By disk, and then by task. */
   readonly #copies = new Map<string, Map<string, Copy>>();
   /** The disk on which each task has last run. */
   readonly #owners = new Map<string, string>();
+  /** The disks that have been closed, and each DISK:TASK that has run. */
+  readonly #used = new Set<string>();
 
-  /** Notes that a task has begun to run on a disk. Returns whether it has come from another. */
-  open(disk: string, task: string): boolean {
-    const previous = this.#owners.get(task) ?? disk;
+  /** Notes that a task has begun to run on a disk. It *returns* if it has moved to a disk that may have an old copy. */
+  open(disk: string, task: string): { readonly hasMoved: boolean; readonly returns: boolean } {
+    const hasMoved = (this.#owners.get(task) ?? disk) !== disk;
+    const returns = hasMoved && (this.#used.has(disk) || this.#used.has(`${disk}:${task}`));
+    this.#used.add(`${disk}:${task}`);
     this.#owners.set(task, disk);
     for (const [other, copies] of this.#copies) {
       const copy = copies.get(task);
       // Whatever the copy was, the task now keeps it current.
       if (copy !== undefined) copy.isBehind = other !== disk;
     }
-    return previous !== disk;
+    return { hasMoved, returns };
   }
 
   close(disk: string): void {
     const owned = [...this.#owners].filter(([, owner]) => owner === disk).map(([task]) => task);
     const copies = this.#copies.getOrInsert(disk, new Map());
     for (const task of [...owned, 'global'])
-      copies.set(task, { isBehind: false, wasKilled: false });
+      copies.set(task, { closedAtMs: Date.now(), isBehind: false, wasKilled: false });
+    this.#used.add(disk);
   }
 
   /** @param wipes Whether Kafka wipes the tasks of a killed instance, as under exactly-once. */
@@ -62,7 +70,7 @@ export class Copies {
   /**
    * Returns undefined if no copy could have saved the restoration, and otherwise the exceptions that cover it.
    *
-   * @param isDiscarded Whether the library has logged that it discards a copy. Kafka itself deletes the copy of a task that has been away for long.
+   * @param isDiscarded Whether the library has logged that it discards this copy.
    */
   judge(
     { disk, task }: Restoration,
@@ -70,7 +78,8 @@ export class Copies {
   ): { readonly excuses?: readonly ExceptionId[] } | undefined {
     const copy = this.#copies.get(disk)?.get(task);
     if (copy === undefined) return undefined;
-    if (copy.isBehind) return isDiscarded ? { excuses: ['discardedCopy'] } : undefined;
+    if (copy.isBehind && isDiscarded) return { excuses: ['discardedCopy'] };
+    if (copy.isBehind && Date.now() - copy.closedAtMs > CLEANUP_DELAY_MS) return undefined;
     return copy.wasKilled && task === 'global' && isDiscarded
       ? { excuses: ['unflushedStore'] }
       : {};

@@ -70,10 +70,35 @@ describe('the history of a life', () => {
     expect(excusesOf(history, { 'count:a': ['2=2', '2=3'] })).to.equal(undefined);
   });
 
+  it('excuses the wipe for a new store only under exactly-once, and only without a changelog', () => {
+    const afterNewStore = (guarantee: Life['guarantee'], isLogged: boolean) => {
+      const history = working({ guarantee, application: { ...APPLICATION, isLogged } });
+      history.version = { ...history.version, hasSpare: true };
+      history.start();
+      return excusesOf(history, { 'count:a': ['2=1'] });
+    };
+    expect(afterNewStore('exactly-once', false)).to.deep.equal(['wipeForNewStore']);
+    expect(afterNewStore('exactly-once', true)).to.equal(undefined);
+    expect(afterNewStore('at-least-once', false)).to.equal(undefined);
+  });
+
   it('excuses a stale copy only without the library, and only for a row that returns', () => {
     const gateway = working({ mode: 'gateway' });
+    const direct = working();
+    expect(excusesOf(gateway, { 'marks:a': ['2=1'] })).to.equal(undefined);
+    for (const history of [gateway, direct]) history.returnWithCopy();
     expect(excusesOf(gateway, { 'marks:a': ['2=1'] })).to.deep.equal(['staleCopy']);
     expect(excusesOf(gateway, { 'marks:b': ['2=none'] })).to.equal(undefined);
-    expect(excusesOf(working(), { 'marks:a': ['2=1'] })).to.equal(undefined);
+    expect(excusesOf(direct, { 'marks:a': ['2=1'] })).to.equal(undefined);
+  });
+
+  it('excuses expired offsets and a returning row only until the next right results', () => {
+    const history = working({ mode: 'gateway' });
+    history.openGap('all', 'offsetsWithoutState');
+    history.returnWithCopy();
+    expect(excusesOf(history, { 'copy:a': [] })).to.deep.equal(['offsetsWithoutState']);
+    history.work();
+    expect(excusesOf(history, { 'copy:a': [] })).to.equal(undefined);
+    expect(excusesOf(history, { 'marks:a': ['2=1'] })).to.equal(undefined);
   });
 });

@@ -41,6 +41,8 @@ export class History {
   /** Whether a tool has set all offsets of an input during this stop. */
   looksReset = false;
   hasLostRepartitionTopic = false;
+  /** Whether an instance has run without the library, or the library has kept a stale copy. */
+  hasUncheckedCopies = false;
   /** Whether it has been reset during this stop, so that no version can lose state. */
   #isReset = false;
   readonly #life: Life;
@@ -49,8 +51,8 @@ export class History {
   readonly #usedChangelogs = new Set<string>();
   /** The known gaps into which the life has run, by the stores whose values they can make wrong. */
   readonly #gaps = new Map<Store | 'all', ExceptionId>();
-  /** The known gaps through which a deleted row can return. */
-  readonly #returns = new Map<Store, ExceptionId>();
+  /** What has happened since the last right results, and can let a deleted row return. */
+  readonly #absences = new Set<'copy' | 'tombstones'>();
 
   constructor(life: Life) {
     this.#life = life;
@@ -83,14 +85,18 @@ export class History {
     this.#gaps.set(store, id);
   }
 
-  /** Notes a known gap through which a store's deleted rows can return. */
-  openReturn(store: Store, id: ExceptionId): void {
-    this.#returns.set(store, id);
+  /** Notes that a task continues from a copy that has been away, or that a kill has set back. */
+  returnWithCopy(): void {
+    this.#absences.add('copy');
+  }
+
+  outlastTombstones(): void {
+    this.#absences.add('copy').add('tombstones');
   }
 
   /** Notes the gaps that a start with the present version and mode runs into. */
   start(): void {
-    if (this.mode !== 'direct') for (const store of STORES) this.openReturn(store, 'staleCopy');
+    this.hasUncheckedCopies ||= this.mode !== 'direct';
     for (const store of [...this.#lost, ...this.replacedStores]) {
       if (this.mode === 'classic') this.openGap(store, 'earlierLoss');
       else if (this.looksReset) this.openGap(store, 'assumedReset');
@@ -98,6 +104,10 @@ export class History {
     for (const store of this.replacedStores)
       if (this.#usedChangelogs.has(identityOf(store, this.version)))
         this.openGap(store, 'resumedChangelog');
+    const [old, next] = [this.working, this.version];
+    const gainsChangelog = (next.hasSpare && !old.hasSpare) || next.isOptimized !== old.isOptimized;
+    if (gainsChangelog && !next.isLogged && this.#life.guarantee === 'exactly-once')
+      this.openGap('count', 'wipeForNewStore');
   }
 
   /** Notes that the present version has had right results. */
@@ -105,6 +115,9 @@ export class History {
     if (!isDeepStrictEqual(this.version, this.working)) this.previous = this.working;
     this.working = this.version;
     for (const store of STORES) this.#usedChangelogs.add(identityOf(store, this.version));
+    // Expired offsets and returning rows show in the first results after their cause.
+    this.#gaps.delete('all');
+    this.#absences.clear();
     this.looksReset = false;
     this.#isReset = false;
     this.hasLostRepartitionTopic = false;
@@ -116,7 +129,7 @@ export class History {
 
   reset(): void {
     // A reset can leave the changelogs of earlier versions.
-    for (const facts of [this.#lost, this.#gaps, this.#returns]) facts.clear();
+    for (const facts of [this.#lost, this.#gaps, this.#absences]) facts.clear();
     this.#isReset = true;
     this.working = this.version;
     this.previous = undefined;
@@ -161,10 +174,9 @@ export class History {
     const hasOnlyReturned = expected.every(
       (value, index) => value === actual[index] || value.endsWith('=none'),
     );
-    return (
-      this.#gaps.get('all') ??
-      this.#gaps.get(store) ??
-      (hasOnlyReturned ? this.#returns.get(store) : undefined)
-    );
+    const gap = this.#gaps.get('all') ?? this.#gaps.get(store);
+    if (gap !== undefined || !hasOnlyReturned) return gap;
+    if (store === 'table' && this.#absences.has('tombstones')) return 'missedTombstone';
+    return this.hasUncheckedCopies && this.#absences.has('copy') ? 'staleCopy' : undefined;
   }
 }

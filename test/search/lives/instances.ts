@@ -16,7 +16,7 @@ export const EXPIRING = {
 };
 /** An instance can wait for two sessions, as when it replaces a static member during a rebalance. */
 const START_TIMEOUT_MS = 150_000;
-const REFUSAL = /"headgate groups (accept-loss|reset-offsets) /;
+const REFUSAL = /( ERROR |the following statuses).*"headgate groups (accept-loss|reset-offsets) /;
 
 export class Instances {
   /** The driver for the present coordinator. */
@@ -152,12 +152,18 @@ export class Instances {
     );
   }
 
+  /** Whether the library has logged since {@link forgetFailures} that it discards a disk's copy of a partition, or of `global`. */
+  hasDiscarded(disk: string, task: string): boolean {
+    const line = new RegExp(`-${disk}/[^/]+/(\\d+_)?${task} is discarded and restored`);
+    return this.log().some((text) => line.test(text));
+  }
+
   /** Returns what has ended a thread or a start. A thread that is blocked in a commit only logs its refusal. */
   failures(): readonly string[] {
     return [
       ...this.#startFailures,
       ...this.events('uncaught', this.#failuresSinceMs).map(({ error = '' }) => error),
-      ...this.log().filter((line) => line.includes(' ERROR ') && REFUSAL.test(line)),
+      ...this.log().filter((line) => REFUSAL.test(line)),
     ];
   }
 

@@ -177,6 +177,7 @@ export class LifeRun {
       const message = failures.find((text) => this.history.causeOf(text)) ?? failures[0] ?? '';
       const cause = this.history.causeOf(message);
       const subject = cause?.kind ?? rootClassOf(message);
+      if (this.isClassic && cause === undefined) throw new Error(`It has stopped: ${message}`);
       if (refusals.includes(subject) || refusals.push(subject) > WAYS_OUT_MAX) {
         this.report({ kind: 'deadEnd', subject, text: `It stops after the way out: ${message}` });
         return false;
@@ -201,8 +202,9 @@ export class LifeRun {
 
   async #reportWrong(text: string): Promise<false> {
     const [{ output }, expected] = [await this.topics.observe(), this.model.expected()];
-    if (this.instances.log().some((line) => line.includes('may be stale, but is kept')))
-      for (const store of STORES) this.history.openReturn(store, 'staleCopy');
+    // A stall of the classic run would turn off the first rule. Only a deleted changelog explains one.
+    if (this.isClassic && !this.isInexact && text.startsWith('It has stalled'))
+      throw new Error(text);
     const parts = Object.keys({ ...output, ...expected })
       .filter((key) => String(output[key]) !== String(expected[key]))
       .map((key) => storeOf(key) ?? 'records');
@@ -221,14 +223,15 @@ export class LifeRun {
     const { instances, copies, history } = this;
     const [sinceMs, nowMs] = [this.#reviewedUntilMs, Date.now()];
     this.#reviewedUntilMs = nowMs;
-    const events = ['task-running', 'restore-start']
+    const events = ['task-running', 'restore-start', 'standby-start']
       .flatMap((name) => instances.events(name, sinceMs))
       .filter(({ at = 0 }) => at < nowMs)
       .sort((a, b) => (a.at ?? 0) - (b.at ?? 0));
-    const isDiscarded = instances.log().some((line) => line.includes('is discarded and restored'));
-    for (const { event, disk, task = '', partition = '', store = '', from, to = 0 } of events) {
+    history.hasUncheckedCopies ||= instances.log().some((line) => line.includes('but is kept'));
+    for (const { event, disk, task = '', partition = '', store = '', from, to } of events) {
       if (event === 'task-running') {
-        const hasMoved = copies.open(disk, task.replace(/.*_/, ''));
+        const { hasMoved, returns } = copies.open(disk, task.replace(/.*_/, ''));
+        if (returns) history.returnWithCopy();
         if (hasMoved && !this.keepsTasks && !history.version.isLogged)
           history.openGap('count', 'unloggedStore');
         continue;
@@ -236,7 +239,10 @@ export class LifeRun {
       const isInMemory = history.version.store === 'memory' && store === history.version.storeName;
       if (from !== 0 || to === 0 || isInMemory || store === 'spare') continue;
       const owner = store === 'global' ? store : partition.replace(/.*-/, '');
-      const needless = copies.judge({ disk, task: owner, store }, isDiscarded);
+      const needless = copies.judge(
+        { disk, task: owner, store },
+        instances.hasDiscarded(disk, owner),
+      );
       const text = `The instance on the disk ${disk} has restored ${partition} from its start, although it had a copy.`;
       if (needless) this.report({ kind: 'restoration', subject: store, text, ...needless });
     }
@@ -278,17 +284,19 @@ export class LifeRun {
     return false;
   }
 
-  /** Expects only that the application processes another round. */
+  /** Expects only that the application processes every record at least once. */
   async #expectToRun({ kind }: Cause): Promise<void> {
     await this.instances.settle();
     await this.writeRound();
     const deadlineMs = Date.now() + 4 * GRACE_MS;
-    const hasRound = async () => {
+    this.model.process();
+    const due = Object.entries(this.model.expected()).filter(([key]) => storeOf(key) === undefined);
+    const hasAll = async () => {
       const { output } = await this.topics.observe();
-      return KEYS.every((key) => output[`copy:${key}`]?.includes(`${this.model.round}=`));
+      return due.every(([key, values]) => values.every((value) => output[key]?.includes(value)));
     };
-    while (!(await hasRound())) {
-      const [failure = Date.now() > deadlineMs ? 'It stalls.' : undefined] =
+    while (!(await hasAll())) {
+      const [failure = Date.now() > deadlineMs ? 'It stalls, or has lost records.' : undefined] =
         this.instances.failures();
       if (failure !== undefined)
         return this.report({

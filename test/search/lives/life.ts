@@ -183,6 +183,11 @@ function generateAction(
     change: chance.pick('filter', 'filter', 'spare', name, name, optimization, 'rollback'),
     isRolling: chance.percent(40),
   });
+  const topics = [
+    application.isLogged && ('busy changelog' as const),
+    application.hasMarks && ('quiet changelog' as const),
+    application.repartition !== 'none' && ('repartition topic' as const),
+  ].filter((topic) => topic !== false);
   const weighted: readonly (readonly [weight: number, create: () => Action])[] = [
     [24, restart],
     [5, () => ({ kind: 'scale', disk: chance.pick('old', 'empty') })],
@@ -209,7 +214,7 @@ function generateAction(
       9,
       () => ({
         kind: 'deleteTopic',
-        topic: chance.pick('busy changelog', 'quiet changelog', 'repartition topic', 'input'),
+        topic: chance.pick(...topics, 'input'),
         isRunning: chance.percent(25),
       }),
     ],

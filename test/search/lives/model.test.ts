@@ -46,6 +46,17 @@ describe('the model of a life', () => {
     expect(model.expected()['count:a']).to.deep.equal(['1=1', '1=1', '2=2']);
   });
 
+  it('compares an abandoned store again after a reset', () => {
+    const model = new Model(['a'], ['count']);
+    model.write();
+    model.process();
+    model.confirm();
+    model.abandon('count');
+    model.reset({ 'count:a': ['1=7'] });
+    model.process();
+    expect(model.expected()['count:a']).to.deep.equal(['1=7', '1=1']);
+  });
+
   it('compares neither an abandoned store nor the earlier rounds of a table', () => {
     const model = new Model(['a'], ['count', 'global']);
     model.write();

@@ -79,9 +79,19 @@ export class Model {
     this.#position = this.#input.length;
   }
 
-  /** The output since {@link confirm} is no longer due, because a refused application has not written it. */
-  reset(): void {
+  /**
+   * The output since {@link confirm} is no longer due, because a refused application has not written it.
+   *
+   * @param written The application's output so far. An abandoned store is compared again after that.
+   */
+  reset(written: Output = {}): void {
     this.#output = structuredClone(this.#confirmed);
+    for (const [key, values] of Object.entries(written)) {
+      const store = storeOf(key);
+      if (store !== undefined && this.#abandoned.has(store)) this.#output.set(key, [...values]);
+    }
+    this.#abandoned.clear();
+    this.confirm();
     this.#position = 0;
     for (const state of [this.#counts, this.#marks]) state.clear();
   }

@@ -6,6 +6,7 @@ import { SHORT_RETENTION } from '../../interop/lost-state/scenarios.ts';
 import { libraryJar } from '../../support/direct/java-library.ts';
 import { MeteredGateway } from '../../support/direct/metered-gateway.ts';
 import { mainFile } from '../../support/headgate-process.ts';
+import type { Acl } from '../../support/kafka/acls.ts';
 import { KAFKA_VERSION } from '../../support/kafka/java-program.ts';
 import { KafkaTools } from '../../support/kafka/kafka-tools.ts';
 import {
@@ -19,12 +20,14 @@ import { ADMIN_TOKEN_FLAGS } from '../../support/security/admin-token.ts';
 /** How long a broker that lets offsets expire keeps those of an empty group. */
 export const OFFSETS_RETENTION_MS = SHORT_RETENTION['offsets.retention.minutes'] * 60_000;
 
-/** The server and the Java library that a search tests. */
-export type Build = { readonly main: string; readonly jar: string };
+/** The server and the Java library that a search tests, and the ACLs that their manual grants. */
+export type Build = { readonly main: string; readonly jar: string; readonly acls: readonly Acl[] };
 
 export async function findBuild(isReleased: boolean): Promise<Build> {
-  if (!isReleased) return { main: mainFile, jar: libraryJar() };
-  return { main: await releasedMainFile(), jar: await releasedLibraryJar() };
+  if (!isReleased) return { main: mainFile, jar: libraryJar(), acls: GATEWAY_ACLS };
+  // The last release keeps the offsets of a stopped group only with READ on its topics.
+  const acls: readonly Acl[] = [...GATEWAY_ACLS, ['READ', 'TOPIC', '*']];
+  return { main: await releasedMainFile(), jar: await releasedLibraryJar(), acls };
 }
 
 /**
@@ -55,7 +58,7 @@ export class Servers implements AsyncDisposable {
   static async start(build: Build, expiresOffsets: boolean): Promise<Servers> {
     const settings = { ...BROKER_SETTINGS, ...(expiresOffsets && SHORT_RETENTION) };
     const servers = new Servers(await startSecureCluster(KAFKA_VERSION, settings), build);
-    await servers.broker.addAcls('headgate', GATEWAY_ACLS).catch(async (error: unknown) => {
+    await servers.broker.addAcls('headgate', build.acls).catch(async (error: unknown) => {
       await servers[Symbol.asyncDispose]();
       throw error;
     });

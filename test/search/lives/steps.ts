@@ -29,6 +29,7 @@ const DELETION = { kind: 'delete', keyCount: 6 } as const;
 
 export async function playStep(run: LifeRun, step: Step): Promise<void> {
   if (stopsAll(step)) await stop(run);
+  run.keepsTasks = run.instances.areRunning && ['compact', 'restartServer'].includes(step.kind);
   switch (step.kind) {
     case 'restart':
       return restart(run, step);
@@ -84,6 +85,7 @@ async function restart(run: LifeRun, { by, disk: kind }: StepOf<'restart'>): Pro
   if (by === 'kill') {
     await instances.kill(disk);
     run.copies.kill(disk, isExactlyOnce);
+    history.returnWithCopy();
     if (!history.version.isLogged) history.openGap('count', 'unloggedStore');
     if (isUnusable) run.app.deleteLocalState(disk);
   } else await run.close(disk);
@@ -128,8 +130,11 @@ async function restartServer(run: LifeRun, { server }: StepOf<'restartServer'>):
   const { servers, gateway } = run.stage;
   if (server === 'the broker') return servers.restartBroker();
   if (run.isClassic) return;
+  const stoppedAtMs = Date.now();
   await gateway.kill();
   await gateway.start();
+  const isLong = Date.now() - stoppedAtMs > OFFSETS_RETENTION_MS / 2;
+  if (isLong && !run.instances.areRunning) run.history.openGap('all', 'expiredOffsets');
 }
 
 /** These are the steps of "A full stop" in docs/migration.md. */
@@ -155,7 +160,7 @@ async function outlastTombstones(run: LifeRun): Promise<void> {
   await topics.writeRows(DELETION);
   await untilTombstonesExpire(() => topics.writeRows('touch'));
   run.copies.overwriteGlobal([]);
-  history.openReturn('table', 'missedTombstone');
+  history.outlastTombstones();
 }
 
 /** Runs one of Kafka's tools, on Headgate only if that coordinates the group. */
@@ -176,10 +181,11 @@ async function runTool(
   if (code !== 0 || /^Error/im.test(output)) throw new Error(`${tool} has failed: ${output}`);
 }
 
-/** The deletion asks for another attempt while another life's classic group rebalances before its first commit. */
+/** The classic groups of the other lives rebalance most of the time, so this follows the advice to skip them. */
 async function tryReset(app: RoundApplication): Promise<boolean> {
+  const groups = Object.keys((await app.cluster.client.call('groups', {})) as object);
   try {
-    await resetApplication(app);
+    await resetApplication(app, ...groups.flatMap((id) => ['--skip-subscriptions', id]));
     return true;
   } catch (error) {
     if (errorMessage(error).includes('unknown while it rebalances. Try again')) return false;
@@ -197,7 +203,7 @@ export async function reset(run: LifeRun, by: StepOf<'reset'>['by']): Promise<vo
   run.instances.emptyDisks();
   run.copies.clear();
   run.history.reset();
-  run.model.reset();
+  run.model.reset(await app.values());
 }
 
 async function skip(run: LifeRun, { what, isOnBrokers }: StepOf<'skip'>): Promise<void> {

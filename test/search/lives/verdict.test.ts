@@ -19,7 +19,7 @@ describe('the judge of a life', () => {
       finding('wrong', 3),
     ],
     ['a refusal where the classic protocol is right', [finding('wrong', 4)], REFUSAL],
-    ['a stop without a cause, wherever it is', [finding('wrong', 1)], finding('stop', 3)],
+    ['a stop without a cause, wherever it is', [finding('stop', 3)], finding('stop', 3)],
     ['a restoration that the classic protocol saves', [], finding('restoration', 3)],
     ['a failed drain', [finding('wrong', 1)], finding('failedDrain', 3)],
     ['a way out that leads nowhere', [finding('wrong', 3)], finding('deadEnd', 3)],
@@ -31,7 +31,6 @@ describe('the judge of a life', () => {
 
   for (const [title, classic, headgate] of [
     ['a refusal where the classic protocol is wrong', finding('wrong', 3), REFUSAL],
-    ["Kafka's own stop", finding('stop', 3), finding('stop', 3)],
     ["Kafka's own restoration", finding('restoration', 3), finding('restoration', 3)],
     [
       'a wrong result under the classic protocol',
@@ -50,7 +49,7 @@ describe('the judge of a life', () => {
       { ...REFUSAL, excuses: ['refusedReplacement'] as const },
       finding('wrong', 5, { excuses: ['staleCopy'] }),
     ];
-    expect(judgeLife([], headgate)).to.deep.equal({
+    expect(judgeLife([finding('wrong', 6)], headgate)).to.deep.equal({
       classic: 'right',
       headgate: 'wrong',
       excused: { refusedReplacement: 1, staleCopy: 1 },

@@ -33,7 +33,10 @@ const isResult = ({ kind }: Finding): boolean => kind === 'wrong' || kind === 's
 
 export function judgeLife(classic: readonly Finding[], headgate: readonly Finding[]): Verdict {
   const excused: Excuses = {};
-  const endings = { classic: endingOf(classic), headgate: endingOf(headgate), excused };
+  // What the classic run meets after Headgate's wrong result must not make that result look shared.
+  const lastStep = headgate.find(({ kind }) => kind === 'wrong')?.step ?? Number.POSITIVE_INFINITY;
+  const compared = classic.filter(({ step }) => step <= lastStep);
+  const endings = { classic: endingOf(compared), headgate: endingOf(headgate), excused };
   const classicEnd = classic.find(isResult)?.step ?? Number.POSITIVE_INFINITY;
   for (const finding of headgate) {
     const { kind, step, subject, excuses } = finding;
@@ -41,10 +44,10 @@ export function judgeLife(classic: readonly Finding[], headgate: readonly Findin
     const isShared = classic.some(
       (other) => other.kind === kind && other.step === step && other.subject === subject,
     );
-    // A stop or a restoration that the classic protocol has too is Kafka's own. A wrong result must still be a known gap.
+    // A restoration that the classic protocol has too is Kafka's own. A wrong result must still be a known gap.
     const isAllowed =
       (finding.isOnClassic === true && !isClassicRight) ||
-      (kind === 'stop' && (isShared || (finding.hasCause === true && !isClassicRight))) ||
+      (kind === 'stop' && finding.hasCause === true && !isClassicRight) ||
       (kind === 'restoration' && (isShared || !isClassicRight));
     if (isAllowed) continue;
     if (excuses === undefined) return { ...endings, failure: finding };

@@ -1,9 +1,9 @@
 /** Limits how often a search of overlapping faults may use each excuse, so that a regression cannot hide behind one. */
 
-import { ExcuseBudget } from '../../../../test/model/excuse-budget.ts';
+import { checkSearchBudgets } from '../../../../test/model/excuse-budget.ts';
 import type { Excuses } from '../../../../test/support/exceptions.ts';
 
-const RATE_CASES = 20;
+const PUBLISHED_CASES = 20;
 
 /**
  * The uses of each excuse in the 20 cases of the published search, which the README describes. That
@@ -22,22 +22,7 @@ const PUBLISHED_COUNTS: Readonly<Excuses> = {
   unpolledGrant: 1,
 };
 
-/** A rate must allow for chance. One fault strikes all five groups of a batch, so it can add five uses. */
-function rateOf(publishedCount: number): number {
-  return 2 * publishedCount + 5;
-}
-
-/**
- * @param bySeed The excuses of each case that was judged. Fewer than 20 cases get the budget of 20.
- * @throws If an excuse was used more often than its budget allows.
- */
+/** @throws If the cases that were judged have used an excuse more often than its budget allows. */
 export function checkOverlappingBudgets(bySeed: ReadonlyMap<number, Readonly<Excuses>>): void {
-  const scale = Math.max(1, bySeed.size / RATE_CASES);
-  const limits = Object.entries(PUBLISHED_COUNTS).map(([id, count]) => [
-    id,
-    Math.floor(scale * rateOf(count)),
-  ]);
-  const budget = new ExcuseBudget(Number.POSITIVE_INFINITY, Object.fromEntries(limits));
-  for (const [seed, excuses] of bySeed) budget.add(seed, excuses);
-  budget.check("Read those seeds' journals in the logs.");
+  checkSearchBudgets(PUBLISHED_CASES, PUBLISHED_COUNTS, bySeed);
 }
