@@ -67,9 +67,13 @@ export function* rewind(
   const holders = yield* liveHolders(group);
   let isExact = entries.at(-1)?.groupEpoch === (group?.groupEpoch ?? 0);
   for (let index = entries.length - 1; index > last; index--) {
-    const { events = [], groupEpoch } = entries[index] as JournalEntry;
+    const { events = [], groupEpoch, assignmentEpoch, cause } = entries[index] as JournalEntry;
+    const previous = entries[index - 1] as JournalEntry;
     const bumps = events.filter(({ type }) => type === 'epochBumped').length;
-    if (groupEpoch - bumps > (entries[index - 1] as JournalEntry).groupEpoch) isExact = false;
+    if (groupEpoch - bumps > previous.groupEpoch) isExact = false;
+    // A load computes no target, so a new assignment epoch shows that a crash has lost entries.
+    if (cause === 'coordinator loaded' && assignmentEpoch !== previous.assignmentEpoch)
+      isExact = false;
     for (const event of events.toReversed()) if (!undo(holders, event)) isExact = false;
     yield;
   }

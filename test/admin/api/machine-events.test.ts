@@ -297,6 +297,22 @@ describe('the events of the state machines', () => {
     );
   });
 
+  it('calls a moment approximate if a crash has lost the later entries of its epoch', async () => {
+    const group = await twoMembers();
+    const target = group.entries.findLastIndex(({ events }) =>
+      events?.some(({ type }) => type === 'targetPlanned'),
+    );
+    const { length } = group.entries;
+    await group.restart(5);
+    await group.run(3);
+    const accuracyWith = async (entries: readonly JournalEntry[]) =>
+      (await inspect(group, { event: target - 1 }, { entries })).moment?.accuracy;
+    expect(await accuracyWith(group.entries)).to.equal('exact');
+    expect(await accuracyWith(group.entries.toSpliced(target, length - target))).to.equal(
+      'approximate',
+    );
+  });
+
   it('does not call a state exact whose last change the journal has lost', async () => {
     const group = await twoMembers();
     const entries = group.entries.filter(
