@@ -219,6 +219,11 @@ export class ShardActor implements Schedulable {
     return this.#log.committed;
   }
 
+  /** Returns a group as of its own last commit, with what heartbeats have reported since. */
+  committedEntry(groupId: string): GroupEntry | undefined {
+    return this.#log.committedFor(groupId).get(groupId);
+  }
+
   /** The number of groups, including those whose first write is still in flight. */
   get groupCount(): number {
     return this.#log.entries.size;

@@ -38,7 +38,7 @@ import type { HttpResponse } from './route.ts';
 
 export type InspectedShard = Pick<
   ShardActor,
-  'shard' | 'state' | 'timers' | 'transitions' | 'limits'
+  'shard' | 'state' | 'timers' | 'transitions' | 'limits' | 'committedEntry'
 >;
 
 export type { Outage };

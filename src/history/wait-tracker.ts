@@ -28,7 +28,7 @@ const FAILURE = 'Failed to find the waits of a rebalance';
 
 export type WaitSource = {
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs' | 'after' | 'soon'>;
-  view(groupId: string): GroupView | undefined;
+  view(groupId: string): Pick<GroupView, 'group' | 'transient'> | undefined;
   find(
     state: Pick<GroupView, 'group' | 'transient'>,
     names: MemberNames,

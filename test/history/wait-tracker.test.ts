@@ -1,10 +1,12 @@
 import { expect } from 'chai';
 import type { JournalEntry } from '../../actors/ports.ts';
 import { runToCompletion } from '../../machines/lib/run-to-completion.ts';
+import { shardFor } from '../../src/admin/dependencies.ts';
 import { machineEvents } from '../../src/history/machine-events.ts';
 import { stepWaits, waitSentences, withWaits } from '../../src/history/step-waits.ts';
 import { packEntry, wordEntry } from '../../src/store/journal/packed-entries.ts';
 import { overviewOf } from '../admin/api/api-fixture.ts';
+import { joinHeartbeat, someClient } from '../support/actors/harness.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { RecordedGroup } from './recorded-group.ts';
 
@@ -118,6 +120,22 @@ describe('the waits of a rebalance', () => {
     await group.send(2, {});
     await group.send(1, {});
     expect(latest(group)?.[0]).to.equal('Waiting for orders-1-t1 to revoke 3 tasks.');
+  });
+
+  it("keep a hold while another group's write is in flight", async () => {
+    const group = await stable(1);
+    await group.join(2);
+    const { clock, router, shards } = group.harness;
+    await clock.advance(3_000);
+    const neighbour = ['h', 'i', 'j'].find(
+      (groupId) => shardFor(groupId, shards.all) === shardFor('g', shards.all),
+    );
+    group.log.append = () => Promise.withResolvers<void>().promise;
+    void router.heartbeat(joinHeartbeat(neighbour ?? expect.fail(), 'A'), someClient);
+    await clock.settle();
+    await group.send(1, {});
+    await clock.advance(1_000);
+    expect(latest(group)?.[0]).to.match(/^3 tasks are held/);
   });
 
   it('drop the hold of a member that falls silent, until its next heartbeat meets it again', async () => {

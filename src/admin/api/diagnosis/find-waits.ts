@@ -23,7 +23,11 @@ export function waitSource(dependencies: Dependencies): WaitSource {
   const { coordinator, shards, settings, behaviour, topics, topicCreator, clock } = dependencies;
   return {
     clock,
-    view: (groupId) => coordinator.view(groupId),
+    // While another group's write is in flight, the coordinator's view lacks holds that the journal has.
+    view(groupId) {
+      const entry = shardFor(groupId, shards).committedEntry(groupId);
+      return entry?.group && { group: entry.group, transient: entry.transient };
+    },
     *find({ group, transient }, names, nowMs) {
       const { timers, limits } = shardFor(group.groupId, shards);
       const live = coordinator.view(group.groupId);
