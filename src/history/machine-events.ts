@@ -28,8 +28,6 @@ export type MachineEvent = {
   readonly members: readonly MemberRef[];
   /** Empty if only tasks, epochs or waits changed. */
   readonly changes: readonly StateChange[];
-  /** Present if the event is listed only because it changed the waits. */
-  readonly isWait?: true;
 };
 
 export type NumberedEntry = JournalEntry & { readonly sequence: number };
@@ -48,15 +46,7 @@ export function* machineEvents(entries: readonly NumberedEntry[]): Generator<voi
       result.push({ sequence, atMs, groupEpoch, text: text ?? cause, members, changes });
     } else if (entry.events?.some(({ type }) => type === 'waitsChanged')) {
       const text = describeWaits(steps[index - 1], steps[index]) ?? 'the waits changed';
-      result.push({
-        sequence,
-        atMs,
-        groupEpoch,
-        text,
-        members: membersOf(entry),
-        changes,
-        isWait: true,
-      });
+      result.push({ sequence, atMs, groupEpoch, text, members: membersOf(entry), changes });
     }
     yield;
   }
