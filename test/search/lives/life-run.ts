@@ -251,7 +251,8 @@ export class LifeRun {
   /** Returns whether the application has started again, with results that the model can still compute. */
   async #followWayOut(message: string, cause: Cause): Promise<boolean> {
     const { app, history, instances } = this;
-    const choice = this.#step?.wayOut;
+    // The refusal of a rollout asks for the store's former name, which the working version has.
+    const choice = message.includes('while other members run') ? 'undo' : this.#step?.wayOut;
     // A thread whose changelog is gone can be blocked in a commit, and the manual says to kill it.
     if (this.isInexact) await Promise.all(app.instances.map((disk) => instances.kill(disk)));
     else await Promise.all(app.instances.map((disk) => instances.close(disk)));
