@@ -435,7 +435,7 @@ describe('group administration through a gateway', () => {
         () => io.errors.includes('rebalance of group "other"') || undefined,
       );
       subscribe('other', topic);
-      io.clock.advance(1_000);
+      await io.clock.advance(1_000);
       expect(await running, io.errors).to.equal(code);
       expect((await server.topics()).includes('r-s-changelog')).to.equal(code === 1);
     }
