@@ -309,7 +309,7 @@ export interface JournalPort {
   write(draft: JournalDraft): void;
   /**
    * Receives a heartbeat that has no entry of its own but may have changed what a rebalance waits for.
-   * The draft has the cause `waits changed`, and arrives in order with the group's entries. Never throws.
+   * The draft has the cause `waits changed`, and waits for a pending write as an entry does. Never throws.
    */
   checkWaits?(draft: JournalDraft): void;
   /** Receives each new report that has end offsets, which writes no entry. Never throws. */
